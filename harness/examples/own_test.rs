@@ -8,14 +8,16 @@ use harness::{CustomFault, FaultContext, FaultResult, Need, NodeId};
 struct Register;
 
 impl Model for Register {
-    /// Whether it is a write, and the value that it wrote or read.
-    type Op = (bool, Datum);
+    /// The function, and the value that it wrote or read.
+    type Op = (&'static str, Datum);
     type State = Datum;
 
     fn read(&self, call: &Call<'_>) -> Result<Option<Self::Op>, Misfit> {
         match (call.f, &call.answer) {
-            ("write", Answer::Ok(_) | Answer::Unknown) => Ok(Some((true, call.argument.clone()))),
-            ("read", Answer::Ok(value)) => Ok(Some((false, value.clone()))),
+            ("write", Answer::Ok(_) | Answer::Unknown) => {
+                Ok(Some(("write", call.argument.clone())))
+            }
+            ("read", Answer::Ok(value)) => Ok(Some(("read", value.clone()))),
             ("read" | "write", _) => Ok(None),
             _ => Err(Misfit::Function("read or write")),
         }
@@ -25,8 +27,8 @@ impl Model for Register {
         Datum::Nil
     }
 
-    fn step(&self, state: &Datum, (is_write, value): &Self::Op, next: &mut Vec<Datum>) {
-        next.extend((*is_write || value == state).then(|| value.clone()));
+    fn step(&self, state: &Datum, (f, value): &Self::Op, next: &mut Vec<Datum>) {
+        next.extend((*f == "write" || value == state).then(|| value.clone()));
     }
 }
 

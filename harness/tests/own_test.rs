@@ -64,6 +64,14 @@ fn the_example_finds_a_bug(store: &Path, environment: &str) {
     let line = format!("run raft --on {environment} --nodes 3 --time 20s --rate 200");
     expect(&example, store, &line, (0, "VALID"));
     expect(&example, store, &format!("{line} --bug no-fsync"), (1, "model invalid"));
+    if environment == "sim" {
+        expect(
+            &example,
+            &store.join("hunt"),
+            "hunt raft --seeds 30 --bug no-fsync --json",
+            (1, "\"blackout\":"),
+        );
+    }
     let said = expect(&example, store, "check latest", (1, "INVALID"));
     assert!(!said.contains("stored verdict"), "{said}");
     expect(TRIBUNAL, store, "check latest", (1, "so this is the stored verdict"));

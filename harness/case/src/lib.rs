@@ -27,7 +27,7 @@ pub mod suite;
 // `Part` is the former name of `RunPart`.
 pub use draft::CaseDraft;
 pub use harness_store::scripted::{RunPart, RunPart as Part, ScriptedOp};
-pub use merge::settings_of;
+pub use merge::{settings_of, take_defaults_of_program};
 pub use resolve::{bug, last_value, random_seed, stands_for, workload};
 
 use crate::backends::{Launch, Preparation, Selection, Site, registry};

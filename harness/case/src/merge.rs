@@ -49,7 +49,7 @@ impl CaseDraft {
 }
 
 /// The checks and faults of a test in Rust must not be lost to the defaults of a system's file.
-fn take_defaults_of_program(given: &mut PartialSpec) {
+pub fn take_defaults_of_program(given: &mut PartialSpec) {
     if given.workload.is_none() {
         given.workload = added::default().map(|it| it.name.to_owned());
     }

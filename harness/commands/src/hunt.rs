@@ -201,7 +201,11 @@ fn given_settings(args: &HuntArgs, flags: &HuntFlags) -> Result<PartialSpec, Fai
     let may_repeat = ["options", "seed", "time"];
     match own.names().into_iter().find(|it| more.names().contains(it) && !may_repeat.contains(it)) {
         Some(name) => Err(Failure::Usage(format!("--{name} is given both before and after --"))),
-        None => Ok(own.with_typed_options()?.over(more)),
+        None => {
+            let mut given = own.with_typed_options()?.over(more);
+            harness_case::take_defaults_of_program(&mut given);
+            Ok(given)
+        }
     }
 }
 

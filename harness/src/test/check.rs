@@ -90,7 +90,7 @@ impl Violation {
 
 pub(super) fn of_model(model: impl Model + Send + 'static) -> Checker {
     Arc::new(move |history, budget| {
-        let claim = "the history is linearizable under the test's model";
+        let claim = "the system is checked for linearizability under the test's model";
         let check = || check_model(claim, history, &model, &Semantics::STRICT, budget);
         Judgement { checker: MODEL.to_owned(), ..catch_panic(MODEL, claim, check) }
     })
@@ -100,7 +100,7 @@ pub(super) fn of_function(
     name: &'static str,
     check: impl Fn(&[Operation<'_>]) -> Result<(), Violation> + Send + Sync + 'static,
 ) -> Checker {
-    let claim = format!("the history passes the test's check {name}");
+    let claim = format!("the system has to pass the test's check {name}");
     Arc::new(move |history, _| {
         let operations = history.operations().iter().map(|it| Operation::new(history, *it));
         let invalid = |Violation { message, invocations }| {
