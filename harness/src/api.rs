@@ -1,10 +1,14 @@
 //! What this crate exports from the inner crates. An item of those is public only if it is listed.
 
+#[doc(hidden)]
 pub use crate::compat::{
     antithesis, cli_values, cluster, greeting, hunt, judge, needs, runner, shrink, testing, trial,
 };
+#[doc(hidden)]
 pub use cli::{check as cli_check, hunt as cli_hunt};
+#[doc(hidden)]
 pub use harness_case::cli::invocation::parser;
+#[doc(hidden)]
 pub use store::{export, history_file, origin, scripted};
 
 /// A case: everything that decides a run.
