@@ -24,7 +24,7 @@ fn main() -> ExitCode {
     let tests = vec![
         trial("the_example_finds_a_planted_bug", |it| the_example_finds_a_bug(it, "sim")),
         trial("slow::the_example_finds_it_on_real_nodes", |it| {
-            the_example_finds_a_bug(it, "local")
+            the_example_finds_a_bug(it, "local");
         }),
         trial("a_check_is_stored_reported_and_shrunk", a_check_is_stored_reported_and_shrunk),
         trial("a_check_that_panics_is_unknown", a_check_that_panics_is_unknown),
