@@ -310,3 +310,8 @@ pub mod watch {
         REVISION, WATCH, check, each, kind_of,
     };
 }
+
+#[doc(hidden)]
+pub mod sorting {
+    pub use checkers_core::sorting::{MergeSort, SharedSort};
+}

@@ -511,3 +511,8 @@ pub mod environments {
         pub use targets_tracer::virtual_time::{MACHINE_FLAG, serve_machine, why_unavailable};
     }
 }
+
+#[doc(hidden)]
+pub mod threads {
+    pub use targets_core::threads::{at_once, spawn, try_spawn};
+}
