@@ -8,10 +8,10 @@
 //! ```
 //! use checkers::linearizable::{self, Object, Semantics};
 //!
-//! let lines = r#"{"time":1,"process":0,"type":"invoke","f":"write","value":1}
-//! {"time":2,"process":0,"type":"ok","f":"write","value":1}
-//! {"time":3,"process":1,"type":"invoke","f":"read"}
-//! {"time":4,"process":1,"type":"ok","f":"read","value":null}
+//! let lines = r#"{"index":0,"time":1,"process":0,"type":"invoke","f":"write","value":1}
+//! {"index":1,"time":2,"process":0,"type":"ok","f":"write","value":1}
+//! {"index":2,"time":3,"process":1,"type":"invoke","f":"read"}
+//! {"index":3,"time":4,"process":1,"type":"ok","f":"read","value":null}
 //! "#;
 //! let history = checkers::history::jsonl::read(lines.as_bytes(), "example")?.history;
 //! let (semantics, budget) = (Semantics::STRICT, Default::default());
