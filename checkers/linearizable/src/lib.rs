@@ -119,10 +119,10 @@ impl WithModel for ByModel<'_> {
 ///
 /// ```
 /// # mod checkers { pub use {checkers_core::*, checkers_linearizable as linearizable}; }
-/// use checkers_core::budget::Budget;
-/// use checkers_core::history::{Datum, jsonl};
-/// use crate::model::{Answer, Call, Misfit};
-/// use crate::{Model, Semantics, check_model};
+/// use checkers::budget::Budget;
+/// use checkers::history::{Datum, jsonl};
+/// use checkers::linearizable::model::{Answer, Call, Misfit};
+/// use checkers::linearizable::{Model, Semantics, check_model};
 ///
 /// struct Account;
 ///
