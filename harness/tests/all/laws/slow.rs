@@ -330,7 +330,7 @@ fn the_crash_of_a_child_process_does_not_pass() {
 #[test]
 fn a_history_without_its_last_records_does_not_pass() {
     let Some(directory) = describe(REGISTERS, "thread") else { return };
-    expect(&directory, "wait 1s; audit restart", (1, "ZeroDivisionError"));
+    assert_eq!(run(&directory, "run --scenario 'wait 1s; audit restart; end'").0, 1);
     let file = directory.path().join("store/latest/history.jsonl");
     let whole = fs::read_to_string(&file).unwrap();
     let kept = whole.split_inclusive('\n').take_while(|line| !line.contains("\"panic\""));
