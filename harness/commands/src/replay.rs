@@ -189,7 +189,10 @@ fn same_again(
         })
     };
     let version = harness_store::build_id::VERSION;
-    let (mut left, mut right) = (open(&one)?.split(b'\n').peekable(), open(&other)?.split(b'\n'));
+    // A halted replay has the closing record earlier, and earlier releases wrote none.
+    let [mut left, mut right] = [open(&one)?, open(&other)?].map(|file| {
+        file.split(b'\n').filter(|line| !line.as_deref().is_ok_and(is_closing_record)).peekable()
+    });
     let (mut line, mut same) = (1_u64, format!("history.jsonl is identical to that of {name}"));
     let failed = |error| Failure::Usage(format!("the histories cannot be compared: {error}"));
     loop {
@@ -226,6 +229,10 @@ fn same_again(
         return Ok(format!("{differs}: it was recorded by version {}", old.facts.version));
     }
     Err(Failure::Internal(format!("{differs}, unless another build of {version} recorded it")))
+}
+
+fn is_closing_record(line: &[u8]) -> bool {
+    str::from_utf8(line).is_ok_and(|it| it.contains(r#""f":"evidence-complete""#))
 }
 
 fn is_end_of_run(line: &[u8]) -> bool {

@@ -67,7 +67,7 @@ pub(super) fn take_place(
         let search = LogSearch::start(run.file("nodes"), case.spec.nodes, &case.checks());
         super::late_notes::append_from_logs(search, &programs.output.child_exits, run, recorded);
         super::user_checker::record(case, run, recorded, &|| false);
-        super::late_notes::append_doubt(run, recorded, crate::runner::disks::doubt(case, run));
+        super::late_notes::complete_evidence(case, run, recorded);
     }
     Ok((simulated, programs))
 }

@@ -71,7 +71,7 @@ pub(super) fn defects<'a>(
             (
                 EvidenceComplete::NAME,
                 is_absent::<EvidenceComplete>(history)
-                    && !case.is_simulated()
+                    && !case.runs_in_memory()
                     && case.spec.crash_states.is_none(),
             ),
             // A script cannot generate the requests of a baseline.

@@ -330,11 +330,14 @@ fn the_crash_of_a_child_process_does_not_pass() {
 #[test]
 fn a_history_without_its_last_records_does_not_pass() {
     let Some(directory) = describe(REGISTERS, "thread") else { return };
-    assert_eq!(run(&directory, "run --scenario 'wait 1s; audit restart; end'").0, 1);
-    let file = directory.path().join("store/latest/history.jsonl");
-    let whole = fs::read_to_string(&file).unwrap();
-    let kept = whole.split_inclusive('\n').take_while(|line| !line.contains("\"panic\""));
-    fs::write(&file, String::from_iter(kept)).unwrap();
-    let said = run(&directory, "check latest");
-    assert!(said.0 == 2 && said.1.contains("`evidence-complete` record"), "{said:?}");
+    for on in [ON, "--on=local"] {
+        let line = format!("run {on} --scenario 'wait 1s; audit restart; end'");
+        assert_eq!(run(&directory, &line).0, 1);
+        let file = directory.path().join("store/latest/history.jsonl");
+        let whole = fs::read_to_string(&file).unwrap();
+        let kept = whole.split_inclusive('\n').take_while(|line| !line.contains("\"panic\""));
+        fs::write(&file, String::from_iter(kept)).unwrap();
+        let said = run(&directory, "check latest");
+        assert!(said.0 == 2 && said.1.contains("`evidence-complete` record"), "{said:?}");
+    }
 }
