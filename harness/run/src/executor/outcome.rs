@@ -58,7 +58,7 @@ pub struct TriedCase {
 const UNTESTED: [&str; 4] = ["vacuity", "progress", "durability", "convergence"];
 
 /// The greatest judgement decides, as everywhere.
-pub fn outcome(judgements: &[Judgement]) -> CaseOutcome {
+pub fn outcome<'a>(judgements: impl IntoIterator<Item = &'a Judgement>) -> CaseOutcome {
     let mut outcome = CaseOutcome::Valid;
     for judgement in judgements {
         match &judgement.verdict {

@@ -64,9 +64,10 @@ pub fn judge(
 }
 
 /// Whether a run has exercised its workload, whatever became of its faults.
-pub fn workload_vacuity(case: &TestCase, history: &History) -> Judgement {
+pub fn has_exercised_workload(case: &TestCase, history: &History) -> bool {
     let settings = case.settings();
-    judge_vacuity(history, &claims_of(case, &settings), Some(FaultCoverage::default()))
+    judge_vacuity(history, &claims_of(case, &settings), Some(FaultCoverage::default())).verdict
+        == Verdict::Valid
 }
 
 /// For a run whose faults are judged by [`FaultCoverage`].

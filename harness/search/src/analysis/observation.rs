@@ -176,7 +176,7 @@ impl Observation {
         case: TestCase,
         run: Option<RunDir>,
         history: History,
-        mut judgements: Vec<Judgement>,
+        judgements: Vec<Judgement>,
     ) -> Self {
         let mut observed = Self::without_history(case, CaseOutcome::Valid);
         let main_ns = observed.count(&history);
@@ -203,19 +203,24 @@ impl Observation {
         }
         // Random faults get in each other's way. A case counts if one of them took effect.
         if !observed.tried.faults.is_empty()
-            && let Some(vacuity) = judgements.iter_mut().find(|it| it.checker == "vacuity")
+            && let Some(vacuity) = judgements.iter().find(|it| it.checker == "vacuity")
             && let Verdict::Unknown { why } = &vacuity.verdict
+            && harness_run::verdict::judge::has_exercised_workload(&observed.case, &history)
         {
             observed.missed_faults = Some(why.clone());
-            *vacuity = harness_run::verdict::judge::workload_vacuity(&observed.case, &history);
         }
-        observed.tried.outcome = outcome(&judgements);
         observed.judgements = judgements;
+        observed.tried.outcome = outcome(observed.relevant_judgements());
         observed.history = is_invalid.then_some(history);
         observed.violations = observed.find_violations();
         observed.violation =
             observed.violations.first().map(|it| (it.symptom.clone(), it.sentence.clone()));
         observed
+    }
+
+    /// The stored results, except a doubt that is only about faults without effect.
+    pub(crate) fn relevant_judgements(&self) -> impl Iterator<Item = &Judgement> {
+        self.judgements.iter().filter(|it| self.missed_faults.is_none() || it.checker != "vacuity")
     }
 
     /// Whether the system has violated a claim or panicked.

@@ -108,7 +108,7 @@ impl Observation {
     /// Whether nodes crashed or failed assertions, and the run went on to pass its other checks.
     pub(crate) fn has_otherwise_passed(&self) -> bool {
         let mut others =
-            self.judgements.iter().filter(|it| ![CRASHES, ASSERTIONS].contains(&&*it.checker));
+            self.relevant_judgements().filter(|it| ![CRASHES, ASSERTIONS].contains(&&*it.checker));
         self.violation.is_some()
             && !self.has_lost_a_node()
             && others.all(|it| it.verdict == Verdict::Valid)
