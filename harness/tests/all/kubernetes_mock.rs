@@ -116,7 +116,7 @@ fn a_role_without_eviction_is_warned_about_only_if_the_run_deletes() {
 
 #[test]
 fn a_restart_without_a_fault_is_a_crash_unless_it_is_a_sidecars() {
-    expect("restart-server", SYSTEM, CALM, 1, "liveness probe without a recent fault");
+    expect("restart-server", SYSTEM, CALM, 1, "liveness probe had failed");
     let text = expect("restart-server,sidecar-probe", SYSTEM, CALM, 1, "signal 9");
     assert!(!text.contains("liveness"), "{text}");
     expect("restart-metrics", SYSTEM, CALM, 0, "the sidecar metrics of db-1 was restarted");

@@ -168,11 +168,7 @@ impl Operator {
         if !is_undo {
             keep_promise()?;
         }
-        let shell = &self.shells[usize::from(node.0)];
-        shell.iter().for_each(|shell| shell.note_fault(true));
-        let output = self.run_logged(&step, node, &|| false);
-        shell.iter().for_each(|shell| shell.note_fault(false));
-        let output = output?;
+        let output = self.run_logged(&step, node, &|| false)?;
         if is_undo {
             keep_promise()?;
         }

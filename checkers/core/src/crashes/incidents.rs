@@ -1,6 +1,8 @@
 //! Gathers the facts about each exit and logged failure of a run, and looks up its ruling.
 
-use super::rules::{DISK_GRACE_NS, Facts, FailureKind, RULES, Ruling, SUPERVISED_GRACE_NS};
+use super::rules::{
+    DISK_GRACE_NS, Facts, FailureKind, PROBE_GRACE_S, RULES, Ruling, SUPERVISED_GRACE_NS,
+};
 use super::{DiskFault, LoggedPanic};
 use crate::history::History;
 use crate::history::model::{Effect, Exit, FaultSpan, ProcessExit, RunModel, adapter};
@@ -123,6 +125,12 @@ impl<'a> Context<'a, '_> {
                         .any(|it| it.at < exit.at && it.not_serving.contains(node)),
                 is_tracer_suspected: exit.is_tracer_suspected,
                 is_outside_cluster: exit.is_outside_cluster,
+                // The faults of all nodes count, since a probe may need a quorum.
+                has_failed_probe_near_fault: exit.probe_failed_for_s.is_some_and(|seconds| {
+                    let grace_s = seconds.saturating_add(PROBE_GRACE_S);
+                    let grace_ns = grace_s.saturating_mul(1_000_000_000);
+                    faults.iter().any(|it| is_near(it, time_ns, grace_ns))
+                }),
                 has_faulty_disk,
                 errors_since_heal: *errors_since_heal,
                 ..self.facts(node, time_ns)

@@ -227,7 +227,7 @@ fn evidence(history: &History, findings: &[Finding]) -> Option<OrderEvidence> {
 #[cfg(test)]
 mod tests {
     use super::{CONTACT_LOST, DiskFault, LoggedPanic, Ruling, check};
-    use crate::history::model::adapter::OUTSIDE_CLUSTER;
+    use crate::history::model::adapter::{OUTSIDE_CLUSTER, PROBE_FAILED};
     use crate::history::notes::{FaultNote, FaultStep, Note};
     use crate::service::supervision::Supervised;
     use crate::test_history::Builder;
@@ -262,6 +262,20 @@ mod tests {
             evidence.sentence(),
             r"n2 died at 15.000 s: exit code 2; from its log: panic: \u{1b}[31mnil map | main.go:7"
         );
+    }
+
+    #[test]
+    fn only_a_recent_fault_explains_a_kill_by_a_probe() {
+        for (ms, signal, expected) in [
+            (5000, 9, "invalid"),
+            (15_000, 9, "valid"),
+            (15_000, 11, "invalid"),
+            (44_000, 9, "valid"),
+            (46_000, 9, "invalid"),
+        ] {
+            let how = format!("signal {signal}{PROBE_FAILED}10 s");
+            assert_eq!(verdict(ms, "n2", &how, &[]).word(), expected, "{ms}: {how}");
+        }
     }
 
     #[test]

@@ -10,6 +10,9 @@ pub(super) const DISK_GRACE_NS: u64 = 5_000_000_000;
 /// The same for a supervised node and a fault of what it calls.
 pub(super) const SUPERVISED_GRACE_NS: u64 = 10_000_000_000;
 
+/// For a system to recover from a fault, and for the status of its pod to arrive.
+pub(super) const PROBE_GRACE_S: u64 = 15;
+
 /// What a runtime has reported in a log, or the kernel about a child process. The mildest is first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
@@ -45,6 +48,7 @@ pub(super) struct Facts {
     pub(super) is_tracer_suspected: bool,
     pub(super) has_faulty_disk: bool,
     pub(super) is_outside_cluster: bool,
+    pub(super) has_failed_probe_near_fault: bool,
     pub(super) is_supervised: bool,
     pub(super) follows_any_fault: bool,
     pub(super) is_hindered_by_fault: bool,
@@ -82,7 +86,7 @@ pub const RULES: &[Rule] = &[
         ruling: Ruling::Note(Reason::NodeDied),
     },
     Rule {
-        condition: "Docker or Kubernetes replaces the process because of a fault",
+        condition: "a fault kills the process again after its supervisor has restarted it",
         applies: |it| it.exit == Some(Exit::Replaced),
         ruling: Ruling::Note(Reason::NodeDied),
     },
@@ -99,6 +103,12 @@ pub const RULES: &[Rule] = &[
             it.logged > Some(FailureKind::Uncaught) || it.exit.is_some_and(Exit::is_program_error)
         },
         ruling: Ruling::Violation,
+    },
+    Rule {
+        condition: "it is killed by a liveness probe that began to fail during or up to 15 s after \
+                    any fault",
+        applies: |it| it.has_failed_probe_near_fault,
+        ruling: Ruling::Note(Reason::NodeDied),
     },
     Rule {
         condition: "it exits while it leaves or joins the cluster, except with a panic's code, \

@@ -81,9 +81,6 @@ pub trait NodeShell: std::fmt::Debug + Send + Sync {
         Ok(())
     }
 
-    /// The command of a fault begins or has ended.
-    fn note_fault(&self, _is_running: bool) {}
-
     /// False also if the node has no agent, or that cannot tell.
     fn confirms(&self, _port: u16, _check: PortCheck) -> bool {
         false

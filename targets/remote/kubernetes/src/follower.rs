@@ -9,13 +9,12 @@ use super::agents::{self, AgentKind, Attached};
 use super::kubectl::{KubernetesError, wait_for};
 use super::logs::PodLog;
 use super::pod::{Instance, Pod, text};
-use super::probes::{self, FaultKind};
+use super::probes;
 use super::relay::{PortForward, Route};
 use super::selector::SelectedPod;
 use super::shared::{Expected, PodNode, Shared, lock};
 use super::tunnel::Tunnel;
-use checkers_core::crashes::KILLED_BY_PROBE;
-use checkers_core::history::model::Exit;
+use checkers_core::history::model::adapter::PROBE_FAILED;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -144,9 +143,6 @@ impl Follower {
         let is_ending = self.node.state().expected.is_some();
         self.log.iter_mut().for_each(|log| log.follow(&running, is_ending));
         self.note_sidecar_restarts(pod);
-        if is_ending && pod.is_terminating() {
-            self.shared.set_fault(FaultKind::Process(self.node.id), true);
-        }
         if known.as_ref() != Some(&running) {
             self.note_start(running.clone());
         }
@@ -161,7 +157,6 @@ impl Follower {
         }
         match self.attach(pod, &running) {
             Ok(()) if self.accepts(pod) => {
-                self.shared.set_fault(FaultKind::Process(self.node.id), false);
                 let mut state = self.node.state();
                 state.is_serving = true;
                 state.events.push_back(NodeEvent::Serving);
@@ -231,7 +226,6 @@ impl Follower {
         let how = match (expected, pod.filter(|pod| !pod.is_terminating() && !pod.has_ended())) {
             (Some(Expected::Kill), _) => return Ok(()),
             (Some(Expected::Stop | Expected::Deletion), _) => {
-                self.shared.set_fault(FaultKind::Process(self.node.id), true);
                 pod.map_or("deleted".to_owned(), |it| exit_of(it, &self.node.selected.container))
             }
             (None, Some(pod)) => self.cause_of_death(pod),
@@ -241,22 +235,13 @@ impl Follower {
         Ok(())
     }
 
-    /// A pause or a partition can fail a liveness probe, and the restart is then no crash. Without
-    /// a fault, the system has hung by itself.
     fn cause_of_death(&self, pod: &Pod) -> String {
         let container = &self.node.selected.container;
         let exit = exit_of(pod, container);
-        let is_explained =
-            lock(&self.shared.faults).explains_restart(pod, container, Instant::now());
-        if Exit::parse(&exit).is_program_error()
-            || !probes::has_killed(&self.shared.kubectl, pod, container)
-        {
-            exit
-        } else if is_explained {
-            KILLED_BY_PROBE.to_owned()
-        } else {
-            format!("{exit}, after it failed its liveness probe without a recent fault")
+        if !probes::has_killed(&self.shared.kubectl, pod, container) {
+            return exit;
         }
+        format!("{exit}{PROBE_FAILED}{} s", probes::seconds_until_kill(pod, container))
     }
 
     /// A container may also crash so quickly that it is never seen running.

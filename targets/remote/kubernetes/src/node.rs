@@ -5,7 +5,7 @@ use super::follower::{Follower, STATUS_LAG};
 use super::kubectl::{KubernetesError, wait_for};
 use super::logs::PodLog;
 use super::pod::Instance;
-use super::probes::{self, FaultKind};
+use super::probes;
 use super::shared::{Expected, PodNode, Shared, lock};
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -66,11 +66,7 @@ impl PodPlace {
             state.instance.as_ref().ok_or("its container is not running")?;
             state.expected.replace(how)
         };
-        self.shared.set_fault(FaultKind::Process(self.node.id), true);
         let result = act();
-        if result.is_err() {
-            self.shared.set_fault(FaultKind::Process(self.node.id), false);
-        }
         let mut state = self.node.state();
         match (&result, state.expected) {
             (Ok(_), Some(_)) => state.is_serving = false,
@@ -166,7 +162,6 @@ impl Place for PodPlace {
 
     fn pause(&mut self) -> Result<ProcessSeen, EnvironmentError> {
         self.paused_at = Some(Instant::now());
-        self.shared.set_fault(FaultKind::Process(self.node.id), true);
         self.agent().and_then(|it| it.agent.pause()).map_err(self.failed("pause"))
     }
 
@@ -176,7 +171,6 @@ impl Place for PodPlace {
         {
             self.unready_until = Some(Instant::now() + READINESS_LAG);
         }
-        self.shared.set_fault(FaultKind::Process(self.node.id), false);
         self.agent().and_then(|it| it.agent.resume()).map_err(self.failed("resume"))
     }
 
@@ -192,8 +186,6 @@ impl Place for PodPlace {
     /// A container that is down gets its clock when it is back.
     fn set_clock(&mut self, which: Which, clock: &Clock) -> Result<(), EnvironmentError> {
         self.node.state().clocks[which as usize] = *clock;
-        let is_skewed = self.node.state().clocks != [Clock::default(); 2];
-        self.shared.set_fault(FaultKind::Clock(self.node.id), is_skewed);
         match self.agent().map(|it| (it.agent.set_clock(which, *clock), it.agent.is_lost())) {
             Ok((Err(why), false)) => Err(self.failed("set the clock of")(why)),
             _ => Ok(()),
@@ -285,10 +277,6 @@ impl NodeShell for PodShell {
             false => why,
         };
         (result.map_err(explain), output)
-    }
-
-    fn note_fault(&self, is_running: bool) {
-        self.shared.set_fault(FaultKind::Command(self.node.id), is_running);
     }
 
     fn confirms(&self, port: u16, check: PortCheck) -> bool {

@@ -1,56 +1,23 @@
-//! The kubelet's probes: how long they take to fail, and whether a fault may have failed one.
+//! The kubelet's probes: how long they take to fail, and whether one has ended a container.
 
 use super::kubectl::Kubectl;
 use super::pod::{Pod, text};
 use serde_json::Value;
-use std::collections::BTreeSet;
-use std::time::{Duration, Instant};
-use targets_core::links::NodeId;
+use std::time::Duration;
 
 /// The probes whose failure restarts a container.
 const RESTARTING: [&str; 2] = ["livenessProbe", "startupProbe"];
 
-/// For the system to recover from a fault, and for the pod's status to arrive.
-const RECOVERY: Duration = Duration::from_secs(15);
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum FaultKind {
-    Links,
-    /// From a kill, stop, deletion or pause until the node serves again.
-    Process(NodeId),
-    Clock(NodeId),
-    Command(NodeId),
-}
-
-/// When faults were last in effect. Those of all nodes count, since a probe may need a quorum.
-#[derive(Debug, Default)]
-pub(super) struct FaultActivity {
-    active: BTreeSet<FaultKind>,
-    last_end: Option<Instant>,
-}
-
-impl FaultActivity {
-    pub(super) fn set(&mut self, kind: FaultKind, is_active: bool, now: Instant) {
-        if is_active {
-            self.active.insert(kind);
-        } else if self.active.remove(&kind) {
-            self.last_end = Some(now);
-        }
-    }
-
-    /// Whether a fault was recent enough to explain that a probe has just ended this container.
-    pub(super) fn explains_restart(&self, pod: &Pod, container: &str, now: Instant) -> bool {
-        let grace = |of: &Value| of["terminationGracePeriodSeconds"].as_u64();
-        let until_killed = |probe: &Value| {
-            let (failures, period, timeout) = timing(probe)?;
-            let grace = grace(probe).or(grace(&pod.0["spec"])).unwrap_or(30);
-            Some(failures.saturating_mul(period.max(timeout)).saturating_add(grace))
-        };
-        let probes = RESTARTING.iter().map(|probe| &pod.container(container)[probe]);
-        let window = Duration::from_secs(probes.filter_map(until_killed).max().unwrap_or(0));
-        !self.active.is_empty()
-            || self.last_end.is_some_and(|end| now - end <= window.saturating_add(RECOVERY))
-    }
+/// The longest time from the first failure of a probe until the container is killed.
+pub(super) fn seconds_until_kill(pod: &Pod, container: &str) -> u64 {
+    let grace = |of: &Value| of["terminationGracePeriodSeconds"].as_u64();
+    let until_killed = |probe: &Value| {
+        let (failures, period, timeout) = timing(probe)?;
+        let grace = grace(probe).or(grace(&pod.0["spec"])).unwrap_or(30);
+        Some(failures.saturating_mul(period.max(timeout)).saturating_add(grace))
+    };
+    let probes = RESTARTING.iter().map(|probe| &pod.container(container)[probe]);
+    probes.filter_map(until_killed).max().unwrap_or(0)
 }
 
 /// The failure threshold, and the period and timeout in seconds, with the API's defaults.
@@ -85,8 +52,7 @@ pub(super) fn has_killed(kubectl: &Kubectl, pod: &Pod, container: &str) -> bool 
 
 #[cfg(test)]
 mod tests {
-    use super::{FaultActivity, FaultKind, Pod, may_fail_within};
-    use std::time::{Duration, Instant};
+    use super::{Duration, Pod, may_fail_within, seconds_until_kill};
 
     fn pod() -> Pod {
         Pod(serde_json::json!({ "spec": {
@@ -96,16 +62,8 @@ mod tests {
     }
 
     #[test]
-    fn only_a_recent_fault_explains_a_restart() {
-        let (mut faults, start) = (FaultActivity::default(), Instant::now());
-        let at = |seconds| start + Duration::from_secs(seconds);
-        faults.set(FaultKind::Links, false, at(0));
-        assert!(!faults.explains_restart(&pod(), "db", at(1)));
-        faults.set(FaultKind::Links, true, at(1));
-        assert!(faults.explains_restart(&pod(), "db", at(99)));
-        faults.set(FaultKind::Links, false, at(100));
-        assert!(faults.explains_restart(&pod(), "db", at(125)));
-        assert!(!faults.explains_restart(&pod(), "db", at(126)));
+    fn a_kill_follows_all_failures_and_the_grace_period() {
+        assert_eq!(seconds_until_kill(&pod(), "db"), 10);
     }
 
     #[test]

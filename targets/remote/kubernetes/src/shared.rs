@@ -5,7 +5,6 @@ use super::deletion::Deletion;
 use super::kubectl::{Kubectl, KubernetesError};
 use super::lease::Lease;
 use super::pod::{Instance, Pod, PodWatch};
-use super::probes::{FaultActivity, FaultKind};
 use super::relay::{Relay, Route};
 use super::selector::SelectedPod;
 use std::collections::VecDeque;
@@ -78,7 +77,6 @@ pub(super) struct Shared {
     pub(super) lease: Lease,
     pub(super) deletion: Deletion,
     pub(super) nodes: Vec<Arc<PodNode>>,
-    pub(super) faults: Mutex<FaultActivity>,
     pub(super) agents: Option<AgentSetup>,
     pub(super) lacks_commands: Option<String>,
     /// By node: its pod's address or the unspecified one, then those of Services of it alone.
@@ -159,10 +157,6 @@ impl Shared {
         self.nodes.iter().filter(|node| !self.is_ready(node)).count() + self.other_replicas_down()
     }
 
-    pub(super) fn set_fault(&self, kind: FaultKind, is_active: bool) {
-        lock(&self.faults).set(kind, is_active, Instant::now());
-    }
-
     pub(super) fn set_address(&self, node: NodeId, address: Option<Ipv4Addr>) {
         let address = address.unwrap_or(Ipv4Addr::UNSPECIFIED);
         let before = std::mem::replace(&mut lock(&self.addresses)[usize::from(node.0)][0], address);
@@ -232,7 +226,6 @@ pub(super) struct PodNetwork(pub(super) Arc<Shared>);
 impl Network for PodNetwork {
     fn set(&mut self, matrix: &LinkMatrix) -> Result<(), EnvironmentError> {
         let failed = |reason| EnvironmentError::Failed { what: "setting links".into(), reason };
-        self.0.set_fault(FaultKind::Links, matrix.touched().next().is_some());
         self.0.apply(Some(matrix)).map_err(failed)
     }
 

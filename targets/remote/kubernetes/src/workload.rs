@@ -120,7 +120,6 @@ impl Workload {
             lease,
             deletion: Deletion::choose(kubectl, &access)?,
             nodes: nodes.clone(),
-            faults: Mutex::default(),
             agents,
             lacks_commands: match spec.may_run_commands {
                 true => access.lacks(&[Right::Exec]),

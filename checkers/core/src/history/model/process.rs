@@ -43,6 +43,8 @@ pub struct ProcessExit {
     pub is_tracer_suspected: bool,
     /// Whether the node was being removed from the cluster, or was joining it again.
     pub is_outside_cluster: bool,
+    /// If a liveness probe has ended it, how long that can have taken.
+    pub probe_failed_for_s: Option<u64>,
     /// When the node next reported anything, such as being ready.
     pub back: Option<Moment>,
 }

@@ -30,7 +30,10 @@ pub const RESTART_FAILED: &str = "the restart command has failed";
 /// Begins the text of a `died` note if the run killed a node again that a supervisor had restarted.
 pub const KILLED_AGAIN: &str = "others had started it";
 
-/// The text of a `died` note if Kubernetes has killed a node, as it may when a fault hinders it.
+/// Follows the status in a `died` note if Kubernetes has killed the node, and precedes seconds.
+pub const PROBE_FAILED: &str = ", after its liveness probe had failed for up to ";
+
+/// The text of such a note in earlier releases, if a fault was recent.
 pub const KILLED_BY_PROBE: &str = "killed after its liveness probe failed";
 
 /// The text of the last death of a node that no fault has stopped, if it stays down.
@@ -148,6 +151,9 @@ impl RunModel {
             is_tracer_suspected: take_mark(TRACER_SUSPECTED)
                 && !GO_PROGRAM_ERRORS.iter().any(|it| text.contains(it)),
             is_outside_cluster: take_mark(OUTSIDE_CLUSTER),
+            probe_failed_for_s: first
+                .split_once(PROBE_FAILED)
+                .and_then(|(_, rest)| rest.split(' ').next()?.parse().ok()),
             back: None,
             node,
         });
