@@ -52,6 +52,7 @@ prerequisites! {
     PacketQueue = "packet-queue",
     Pgbouncer = "pgbouncer",
     Postgres = "postgres",
+    ProcessEvents = "process-events",
     Python = "python",
     Redis = "redis",
     Root = "root",

@@ -2,9 +2,11 @@
 //!
 //! Process ids are handed out in order, so new processes are found without a search of `/proc`. A
 //! pidfd then signals the end of each. Before Linux 6.15, its status can be read only until its
-//! parent has waited for it.
+//! parent has waited for it. Where the kernel's process events are available, they supply that
+//! status, and the processes that end between two scans.
 
 use super::clock::open_process;
+use super::process_events::{ProcessEvent, ProcessEvents};
 use super::process_stat::ProcessStat;
 use super::sys;
 use checkers_core::history::model::Exit;
@@ -19,7 +21,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use targets_core::child_exits::{ChildExit, ChildExits, decode_wait_status};
 use targets_core::links::NodeId;
 
-/// A process that lives for less than this may be missed.
+/// Without process events, a process that lives for less than this may be missed.
 const SCAN_INTERVAL_MS: u8 = 5;
 
 /// One scan tries so many new ids at most. That also bounds it when the ids wrap around.
@@ -42,7 +44,8 @@ struct State {
     /// By their ids in `/proc`, which may be of an outer namespace.
     processes: BTreeMap<i32, Watched>,
     /// Leaves most file descriptors to the run.
-    processes_max: usize,
+    descriptors_max: usize,
+    events: Option<ProcessEvents>,
     load_average: File,
     /// The last id at each of the previous two scans. Each id is tried twice, because it exists a
     /// moment before its process.
@@ -53,13 +56,15 @@ struct State {
 #[derive(Debug)]
 struct Watched {
     node: NodeId,
-    descriptor: Arc<OwnedFd>,
+    /// Without one, scans look for its end in `/proc`.
+    descriptor: Option<Arc<OwnedFd>>,
     is_child: bool,
     program: String,
     /// Since it was found, or since it ended.
     scans: u64,
-    /// When it ended, and its status as a zombie.
-    end: Option<(i64, Option<i32>)>,
+    end_unix_us: Option<i64>,
+    /// From an event, or from its zombie.
+    status: Option<i32>,
 }
 
 impl ChildWatch {
@@ -67,7 +72,8 @@ impl ChildWatch {
     pub fn start() -> io::Result<Self> {
         let mut state = State {
             processes: BTreeMap::new(),
-            processes_max: (getrlimit(Resource::RLIMIT_NOFILE)?.0 / 4) as usize,
+            events: ProcessEvents::open(),
+            descriptors_max: (getrlimit(Resource::RLIMIT_NOFILE)?.0 / 4) as usize,
             load_average: File::open("/proc/loadavg")?,
             scanned: [0; 2],
             exits: ChildExits::default(),
@@ -86,7 +92,8 @@ impl ChildWatch {
     /// Observes the present and future descendants of these processes of a node.
     pub fn follow(&self, node: NodeId, pids: &[i32]) {
         let mut state = self.lock();
-        for &pid in pids {
+        // A child may be listed before its parent.
+        for &pid in pids.iter().chain(pids) {
             state.adopt(pid, Some(node));
         }
         // In a namespace of the run's own, they are among the ids since then.
@@ -124,12 +131,12 @@ impl ChildWatch {
         let mut state = self.lock();
         for ((id, _), _) in living.iter().zip(&polled).filter(|(_, it)| it.any() == Some(true)) {
             if let Some(process) = state.processes.get_mut(id) {
-                process.end = Some((jiff::Timestamp::now().as_microsecond(), None));
-                process.scans = 0;
+                process.note_end();
             }
         }
-        let State { processes, exits, .. } = &mut *state;
-        processes.retain(|id, process| match process.update(*id) {
+        state.receive_events();
+        let State { processes, exits, events, .. } = &mut *state;
+        processes.retain(|id, process| match process.update(*id, events.is_some()) {
             Some(exit) if process.is_child => {
                 exits.add(process.node, exit);
                 false
@@ -146,8 +153,29 @@ impl ChildWatch {
 
 impl State {
     fn living_processes(&self) -> Vec<(i32, Arc<OwnedFd>)> {
-        let living = self.processes.iter().filter(|(_, it)| it.end.is_none());
-        living.map(|(id, it)| (*id, Arc::clone(&it.descriptor))).collect()
+        let living = self.processes.iter().filter(|(_, it)| it.end_unix_us.is_none());
+        living.filter_map(|(id, it)| Some((*id, it.descriptor.clone()?))).collect()
+    }
+
+    fn receive_events(&mut self) {
+        while let Some(event) = self.events.as_ref().and_then(ProcessEvents::receive) {
+            match event {
+                ProcessEvent::Fork { parent, child } => {
+                    let Some(parent) = self.processes.get(&parent) else { continue };
+                    let new = Watched::new(parent.node, true, parent.program.clone());
+                    self.processes.entry(child).or_insert(new);
+                }
+                ProcessEvent::Exec { process } => {
+                    let Some(it) = self.processes.get_mut(&process) else { continue };
+                    let by_origin = || format!("started by {}", it.program);
+                    (it.program, it.status) =
+                        (program_name(process).unwrap_or_else(by_origin), None);
+                }
+                ProcessEvent::Exit { process, status } => {
+                    self.processes.entry(process).and_modify(|it| it.status = Some(status));
+                }
+            }
+        }
     }
 
     /// The id that our namespace has handed out last (proc_loadavg(5)).
@@ -171,43 +199,70 @@ impl State {
     fn adopt(&mut self, pid: i32, node: Option<NodeId>) {
         // This fails for the id of a thread.
         let Ok((descriptor, id)) = open_process(pid) else { return };
-        if self.processes.contains_key(&id) || self.processes.len() >= self.processes_max {
+        if node.is_none() && self.processes.get(&id).is_some_and(|it| it.descriptor.is_some()) {
             return;
         }
         let Some(stat) = ProcessStat::of(id) else { return };
-        let ancestor = self.processes.get(&stat.parent).or(self.processes.get(&stat.session));
-        let Some(node) = node.or(ancestor.map(|it| it.node)) else { return };
-        let (descriptor, is_child) = (Arc::new(descriptor), ancestor.is_some());
-        let program = program_name(id).unwrap_or(stat.name);
-        self.processes
-            .insert(id, Watched { node, descriptor, is_child, program, scans: 0, end: None });
+        let ancestors = [stat.parent, stat.session].into_iter().filter(|it| *it != id);
+        let of_ancestor =
+            ancestors.filter_map(|it| self.processes.get(&it)).map(|it| it.node).next();
+        let Some(node) = node.or(of_ancestor) else { return };
+        let has_room = self.processes.len() < self.descriptors_max;
+        let create = || Watched::new(node, false, program_name(id).unwrap_or(stat.name));
+        let process = self.processes.entry(id).or_insert_with(create);
+        process.is_child |= of_ancestor.is_some();
+        process.descriptor = has_room.then(|| Arc::new(descriptor));
     }
 }
 
 impl Watched {
+    fn new(node: NodeId, is_child: bool, program: String) -> Self {
+        Self {
+            node,
+            descriptor: None,
+            is_child,
+            program,
+            scans: 0,
+            end_unix_us: None,
+            status: None,
+        }
+    }
+
+    fn note_end(&mut self) {
+        (self.end_unix_us, self.scans) = (Some(jiff::Timestamp::now().as_microsecond()), 0);
+    }
+
     /// Returns its exit, once no more can be learned about that.
-    fn update(&mut self, id: i32) -> Option<ChildExit> {
+    fn update(&mut self, id: i32, has_events: bool) -> Option<ChildExit> {
         self.scans += 1;
-        let Some((unix_us, status)) = &mut self.end else {
-            if self.is_child
-                && (self.scans < SCANS_OF_NEW_PROCESS
-                    || self.scans.is_multiple_of(SCANS_OF_NEW_PROCESS))
+        let Some(unix_us) = self.end_unix_us else {
+            let is_due = self.scans < SCANS_OF_NEW_PROCESS
+                || self.scans.is_multiple_of(SCANS_OF_NEW_PROCESS)
+                || self.status.is_some();
+            if is_due
+                && self.is_child
                 && let Some(program) = program_name(id)
             {
                 self.program = program;
             }
+            if is_due
+                && self.descriptor.is_none()
+                && ProcessStat::of(id).is_none_or(|it| it.is_dead())
+            {
+                self.note_end();
+            }
             return None;
         };
-        match ProcessStat::of(id).filter(ProcessStat::is_dead) {
-            Some(zombie) => {
-                if *status.insert(zombie.wait_status) == 0 && self.scans < SCANS_OF_ZOMBIE {
-                    return None;
-                }
-            }
-            None => *status = sys::wait_status_of(self.descriptor.as_fd()).or(*status),
+        let zombie = ProcessStat::of(id).filter(ProcessStat::is_dead).map(|it| it.wait_status);
+        let kept = self.descriptor.as_ref().and_then(|it| sys::wait_status_of(it.as_fd()));
+        self.status = kept.or(self.status.max(zombie));
+        // The event of an exit comes a moment after the parent was woken.
+        let may_learn_more = self.status.map_or(has_events, |it| it == 0 && zombie.is_some());
+        if may_learn_more && self.scans < SCANS_OF_ZOMBIE {
+            return None;
         }
-        let exit = status.map_or(Exit::Unknown, decode_wait_status);
-        Some(ChildExit { program: std::mem::take(&mut self.program), exit, unix_us: *unix_us })
+        let exit = self.status.map_or(Exit::Unknown, decode_wait_status);
+        Some(ChildExit { program: std::mem::take(&mut self.program), exit, unix_us })
     }
 }
 
@@ -227,6 +282,7 @@ mod tests {
     use super::{ChildWatch, Exit, NodeId};
     use std::process::{Command, Stdio};
     use std::time::Duration;
+    use test_support::prerequisite::{Prerequisite, require_command};
 
     #[test]
     fn only_the_children_of_a_followed_process_are_reported() {
@@ -246,5 +302,29 @@ mod tests {
         });
         assert!(stranger.wait().unwrap().success() && node.wait().unwrap().success());
         assert_eq!(crashes.unwrap(), [(NodeId(2), Exit::Signal(11))]);
+    }
+
+    #[test]
+    fn events_report_every_short_lived_child_without_a_pidfd() {
+        let probe = "grep -q cn_proc /proc/net/connector && [ $(id -u) = 0 ] && \
+            [ $(stat -Lc %i /proc/self/ns/pid) = 4026531836 ]";
+        if !require_command(Prerequisite::ProcessEvents, &["sh", "-c", probe]) {
+            return;
+        }
+        let watch = ChildWatch::start().unwrap();
+        watch.lock().descriptors_max = 0;
+        let script = "ulimit -c 0; read _; for _ in 1 2 3 4 5; do sh -c 'kill -SEGV $$'; done; :";
+        let mut node =
+            Command::new("sh").args(["-c", script]).stdin(Stdio::piped()).spawn().unwrap();
+        watch.follow(NodeId(0), &[node.id().cast_signed()]);
+        assert!(node.wait().unwrap().success());
+        let mut exits = Vec::new();
+        for _ in 0..400 {
+            exits.extend(watch.take_exits().iter().map(|(_, it)| it.exit));
+            if exits.len() < 5 {
+                std::thread::sleep(Duration::from_millis(50));
+            }
+        }
+        assert_eq!(exits, [Exit::Signal(11); 5]);
     }
 }

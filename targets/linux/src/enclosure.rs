@@ -100,6 +100,7 @@ pub fn enter() -> Result<Entered, Refused> {
         ForkResult::Child => {
             drop(go_writer);
             drop(report_reader);
+            super::process_events::ProcessEvents::reserve();
             let report = open_and_fork(&facts);
             if report.failed.is_none() && report.controller.as_raw() == 0 {
                 drop(report_writer);

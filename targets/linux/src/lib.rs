@@ -28,6 +28,7 @@ pub mod namespace;
 pub mod netlink;
 pub mod nursery;
 pub mod probe;
+mod process_events;
 pub mod process_stat;
 pub mod refusal;
 pub(crate) mod relatives;

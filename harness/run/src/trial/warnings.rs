@@ -309,7 +309,7 @@ fn add_incidents(found: &mut Warnings, case: &TestCase, history: &checkers_core:
 pub(super) fn unknown_child_exits(children: &ChildExits) -> Option<String> {
     let unknown = children.iter().filter(|(_, it)| it.exit == Exit::Unknown);
     let programs = unknown.map(|(_, it)| harness_config::terminal::screen::harmless(&it.program));
-    let what = "child processes whose exit status is unknown, because that needs Linux 6.15";
+    let what = "child processes whose exit status the kernel has not reported";
     tally(what, &Vec::from_iter(programs))
 }
 

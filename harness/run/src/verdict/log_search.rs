@@ -7,7 +7,7 @@ use checkers_core::history::model::Exit;
 use harness_config::checks::Checks;
 use jiff::Timestamp;
 use regex::bytes::Regex;
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::{BTreeMap, VecDeque};
 use std::fs::File;
 use std::io::{self, BufRead, BufReader, Read};
 use std::path::PathBuf;
@@ -48,8 +48,9 @@ pub(crate) struct NodeOutput {
     checks: Checks,
     reader: ReportReader<Option<Timestamp>>,
     has_lines: bool,
-    /// The second of each report of a fatal error, including the ignored ones.
-    fatal_reports_us: BTreeSet<Option<i64>>,
+    /// The reports of fatal errors that no exit has been matched with, counted by their second and
+    /// by whether they are ignored.
+    fatal_reports: BTreeMap<(Option<i64>, bool), usize>,
     /// Whether output is missing that a pattern of the user's might have matched.
     pub(crate) has_gap: bool,
     pub(crate) matches: Vec<String>,
@@ -106,9 +107,15 @@ impl NodeOutput {
         let is_near =
             |us: Option<i64>| us.is_none_or(|us| us.abs_diff(*unix_us) <= CHILD_EXIT_WITHIN_US);
         match *exit {
-            // A report says more about the same crash.
-            Exit::Signal(_) if self.fatal_reports_us.iter().copied().any(is_near) => {}
             Exit::Signal(signal) if exit.is_program_error() => {
+                // A report says more about the same crash. An ignored one accounts only for an abort.
+                let report = self.fatal_reports.iter_mut().find(|((us, is_ignored), count)| {
+                    **count > 0 && is_near(*us) && (!is_ignored || signal == nix::libc::SIGABRT)
+                });
+                if let Some((_, count)) = report {
+                    *count -= 1;
+                    return;
+                }
                 let mut report = CrashReport::default();
                 report.kind = Some(if signal == nix::libc::SIGABRT {
                     FailureKind::ChildAborted
@@ -165,19 +172,20 @@ impl NodeOutput {
         else {
             return;
         };
-        if report.kind >= Some(FailureKind::Assertion) {
-            self.fatal_reports_us.insert(time.map(|it| it.as_second() * 1_000_000));
-        }
         let (failures, lines) = (self.failures.entry(report.kind).or_default(), &report.lines);
-        let is_ignored = |line: &String| {
-            self.checks.ignored_panics.iter().any(|it| it.is_match(line.as_bytes()))
-        };
+        let is_ignored = lines
+            .iter()
+            .any(|line| self.checks.ignored_panics.iter().any(|it| it.is_match(line.as_bytes())));
+        if report.kind >= Some(FailureKind::Assertion) {
+            let second_us = time.map(|it| it.as_second() * 1_000_000);
+            *self.fatal_reports.entry((second_us, is_ignored)).or_default() += 1;
+        }
         let is_repeated = failures.back().is_some_and(|(then, earlier)| {
             let gap = then.zip(time).map(|(then, now)| now.duration_since(then).unsigned_abs());
             (earlier.lines.last(), &earlier.frames) == (lines.last(), &report.frames)
                 && gap < Some(REPEATED_AFTER)
         });
-        if is_repeated || lines.iter().any(is_ignored) {
+        if is_repeated || is_ignored {
             return;
         }
         if failures.len() == FAILURES_MAX {
@@ -202,7 +210,7 @@ fn matching_part(line: &[u8], patterns: &[Regex]) -> Option<String> {
 
 #[cfg(test)]
 mod tests {
-    use super::{Checks, FAILURES_MAX, LOG_GAP, LogSearch, NodeOutput};
+    use super::{Checks, ChildExit, Exit, FAILURES_MAX, LOG_GAP, LogSearch, NodeOutput};
 
     fn search(setting: &str, log: impl AsRef<[u8]>) -> NodeOutput {
         let (nodes, checks) =
@@ -233,6 +241,18 @@ mod tests {
             search("log-pattern=error", format!("[tribunal: os error 2]\nan error{LOG_GAP}\n"));
         assert!(found.has_gap);
         assert_eq!(found.matches, ["an error"]);
+    }
+
+    #[test]
+    fn an_ignored_assertion_accounts_for_one_abort_and_no_other_crash() {
+        for (signals, crashes) in [(&[6][..], 0), (&[6, 6], 1), (&[11], 1)] {
+            let mut found =
+                search("ignore-panic=idle", "db: db.c:7: run: Assertion `idle' failed.");
+            for exit in signals.iter().copied().map(Exit::Signal) {
+                found.add_child_exit(&ChildExit { program: "db".to_owned(), exit, unix_us: 0 });
+            }
+            assert_eq!(found.failures.values().flatten().count(), crashes, "{signals:?}");
+        }
     }
 
     #[test]

@@ -1,0 +1,102 @@
+//! The kernel's reports of forks and exits: the process connector of `linux/cn_proc.h`.
+//!
+//! Only a process in the machine's initial namespaces can subscribe, and before Linux 6.6 only with
+//! `CAP_NET_ADMIN`. Its ids are therefore those of the machine's `/proc`.
+
+use nix::sys::socket::{NetlinkAddr, bind, setsockopt, sockopt};
+use socket2::{Domain, Socket, Type};
+use std::io::{self, Read};
+use std::os::fd::AsRawFd;
+use std::os::unix::fs::MetadataExt;
+use std::sync::{Mutex, PoisonError};
+
+/// The inode of the initial pid namespace, `PROC_PID_INIT_INO`.
+const INITIAL_NAMESPACE: u64 = 0xEFFF_FFFC;
+
+/// Holds several thousand events while the reader waits for a processor.
+const BUFFER_BYTES: usize = 4 << 20;
+
+/// The headers of netlink and of the connector, in words of 32 bits.
+const HEADER_WORDS: usize = 9;
+
+static RESERVED: Mutex<Option<ProcessEvents>> = Mutex::new(None);
+
+#[derive(Debug, PartialEq, Eq)]
+pub(crate) enum ProcessEvent {
+    Fork {
+        parent: i32,
+        child: i32,
+    },
+    Exec {
+        process: i32,
+    },
+    /// Of its main thread, with a status of wait(2).
+    Exit {
+        process: i32,
+        status: i32,
+    },
+}
+
+#[derive(Debug)]
+pub(crate) struct ProcessEvents(Socket);
+
+impl ProcessEvents {
+    /// Subscribes for a later [`Self::open`], before this process leaves its namespaces.
+    pub(crate) fn reserve() {
+        *RESERVED.lock().unwrap_or_else(PoisonError::into_inner) = Self::subscribe().ok();
+    }
+
+    /// Nothing if this process may not subscribe.
+    pub(crate) fn open() -> Option<Self> {
+        let reserved = RESERVED.lock().unwrap_or_else(PoisonError::into_inner).take();
+        let events = reserved.or_else(|| Self::subscribe().ok())?;
+        // The second call needs no privilege, and the kernel limits it.
+        let _ = setsockopt(&events.0, sockopt::RcvBufForce, &BUFFER_BYTES)
+            .or_else(|_| setsockopt(&events.0, sockopt::RcvBuf, &BUFFER_BYTES));
+        Some(events)
+    }
+
+    fn subscribe() -> io::Result<Self> {
+        // Elsewhere, the socket would get the events of other subscribers, with foreign ids.
+        if std::fs::metadata("/proc/self/ns/pid")?.ino() != INITIAL_NAMESPACE {
+            return Err(io::ErrorKind::Unsupported.into());
+        }
+        let protocol = Some(libc::NETLINK_CONNECTOR.into());
+        let domain = Domain::from(libc::AF_NETLINK);
+        let socket = Socket::new(domain, Type::DGRAM.nonblocking(), protocol)?;
+        bind(socket.as_raw_fd(), &NetlinkAddr::new(0, libc::CN_IDX_PROC))?;
+        // Fields of 16 bits are paired as on little-endian machines, the only supported ones.
+        let netlink = [4 * (HEADER_WORDS as u32 + 1), libc::NLMSG_DONE as u32, 0, 0];
+        let connector = [libc::CN_IDX_PROC, libc::CN_VAL_PROC, 0, 0, 4, libc::PROC_CN_MCAST_LISTEN];
+        let words = netlink.into_iter().chain(connector);
+        socket.send(&Vec::from_iter(words.flat_map(u32::to_le_bytes)))?;
+        Ok(Self(socket))
+    }
+
+    /// The next event that has arrived. After an overflow, some are missing.
+    pub(crate) fn receive(&self) -> Option<ProcessEvent> {
+        loop {
+            let mut message = [0; 128];
+            let length = (&self.0).read(&mut message).ok()?;
+            if let Some(event) = decode(&message[..length]) {
+                return Some(event);
+            }
+        }
+    }
+}
+
+/// Nothing for other events, and for those of further threads.
+fn decode(message: &[u8]) -> Option<ProcessEvent> {
+    let words = message.as_chunks().0.get(HEADER_WORDS..)?.first_chunk::<8>()?;
+    let [kind, _cpu, _, _, data @ ..] = words.map(i32::from_ne_bytes);
+    match (kind.cast_unsigned(), data) {
+        (libc::PROC_EVENT_FORK, [_, parent, thread, child]) if thread == child => {
+            Some(ProcessEvent::Fork { parent, child })
+        }
+        (libc::PROC_EVENT_EXEC, [_, process, ..]) => Some(ProcessEvent::Exec { process }),
+        (libc::PROC_EVENT_EXIT, [thread, process, status, _]) if thread == process => {
+            Some(ProcessEvent::Exit { process, status })
+        }
+        _ => None,
+    }
+}
