@@ -55,12 +55,7 @@ fn watch() {
             if !WATCHED.get() {
                 return before(info);
             }
-            let payload = info.payload();
-            let message = payload
-                .downcast_ref::<&str>()
-                .map(|text| (*text).to_owned())
-                .or_else(|| payload.downcast_ref::<String>().cloned())
-                .unwrap_or_default();
+            let message = info.payload_as_str().unwrap_or_default();
             let message = message.chars().take(MESSAGE_CHARS_MAX).collect();
             let place = info.location().map(|at| format!("{}:{}", at.file(), at.line()));
             LAST.set(Some(Panicked { message, place: place.unwrap_or_default() }));

@@ -117,8 +117,7 @@ pub(super) fn of_function(
 /// A mistake in one checker must not cost the run its other results, its report or its clean-up.
 fn catch_panic(name: &str, claim: &str, check: impl FnOnce() -> Judgement) -> Judgement {
     catch_unwind(AssertUnwindSafe(check)).unwrap_or_else(|panic| {
-        let text = panic.downcast_ref::<String>().map(String::as_str);
-        let text = text.or_else(|| panic.downcast_ref().copied()).unwrap_or("no message");
+        let text = targets_core::threads::panic_message(&*panic).unwrap_or("no message");
         let why = format!("the checker {name} panicked: {}", quoted(text, MESSAGE_CHARS_MAX));
         result(name, claim, Verdict::Unknown { why }).with_reason(Reason::Other)
     })

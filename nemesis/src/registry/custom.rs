@@ -160,8 +160,7 @@ impl Guarded {
         let Self { fault, targets, evidence, .. } = self;
         let mut context = FaultContext { cluster, id, targets, evidence };
         catch_unwind(AssertUnwindSafe(|| method(fault, &mut context))).unwrap_or_else(|panic| {
-            let text = panic.downcast_ref::<String>().map(String::as_str);
-            let text = text.or_else(|| panic.downcast_ref().copied()).unwrap_or("no message");
+            let text = targets_core::threads::panic_message(&*panic).unwrap_or("no message");
             Err(Panicked(text.to_owned()).into())
         })
     }

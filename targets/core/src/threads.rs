@@ -36,6 +36,11 @@ pub fn at_once<T: Send, R: Send>(items: Vec<T>, act: impl Fn(T) -> R + Sync) -> 
     })
 }
 
+/// The message of a panic, if it is text.
+pub fn panic_message(payload: &(dyn std::any::Any + Send)) -> Option<&str> {
+    payload.downcast_ref::<String>().map(String::as_str).or_else(|| payload.downcast_ref().copied())
+}
+
 #[cfg(test)]
 mod tests {
     use super::at_once;
