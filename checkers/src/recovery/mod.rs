@@ -284,8 +284,8 @@ pub(crate) fn describe_error(history: &History, error: Option<Symbol>) -> String
 
 #[cfg(test)]
 mod tests {
-    use super::{Duration, Expectation};
-    use checkers_core::history::notes::FaultStep;
+    use super::{Availability, Capability, Duration, Expectation, Phase, Probes, Record};
+    use checkers_core::history::notes::{FaultStep, Note};
     use std::ops::Range;
     use test_support::test_history::Builder;
 
@@ -321,6 +321,24 @@ mod tests {
         assert_eq!(verdict(&Expectation { nodes: 2, ..strict() }, 5..10, 5..99), "unknown");
         let lock = Expectation { accepts_refusals: true, ..strict() };
         assert_eq!(verdict(&lock, 5..10, 5..99), "valid");
+    }
+
+    #[test]
+    fn probes_that_were_interrupted_or_only_failed_do_not_confirm_a_recovery() {
+        let mut run = Builder::default();
+        run.fault(1, FaultStep::Asked);
+        run.fault(1, FaultStep::Healed);
+        run.note(&Note::Phase(Phase::FinalReads));
+        run.ok("n1", "read", 0, "null", "1");
+        let figures = strict().check("db", &run.history, None).figures;
+        assert!(figures.iter().any(|it| it.1 == "the run ended before its probes"), "{figures:?}");
+
+        let mut rare = Availability::new(Capability::Function("cas".to_owned()), 1);
+        (0..2).for_each(|_| rare.add_attempt("n1", 0, Some("refused")));
+        let probes = Probes { unconfirmed: vec![rare], ..Probes::default() };
+        let event = probes.to_event(1_000_000_000, &mut run.history.symbols);
+        run.history.push(event);
+        assert_eq!(strict().check("db", &run.history, None).verdict.word(), "unknown");
     }
 
     #[test]
