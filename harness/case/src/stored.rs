@@ -88,7 +88,7 @@ impl TestCase {
             .spec
             .command
             .iter()
-            .map(|it| targets_core::secrets::mask(it).into_owned())
+            .map(|it| targets_core::secrets::with_placeholders(it))
             .collect();
         CaseSpec { workload, rate, command, seed: Some(self.seed.0), ..self.spec.portable() }
     }

@@ -54,7 +54,8 @@ impl Supervisor {
             linked => linked?,
         }
         let mut command = Command::new(program);
-        command.arg(FLAG).arg(serde_json::to_string(&settings)?).args(&spec.command);
+        command.arg(FLAG).arg(serde_json::to_string(&settings)?);
+        command.args(spec.command.iter().map(|it| targets_core::secrets::fill_placeholders(it)));
         if spec.json && spec.command != UP_COMMAND {
             command.stdout(io::stderr());
         }

@@ -5,7 +5,7 @@ use checkers_core::service::calls::{CLIENTS, Call, Calls};
 use harness_case::TestCase;
 use std::collections::{BTreeMap, BTreeSet};
 use targets_core::links::Endpoint;
-use targets_core::secrets::mask;
+use targets_core::secrets::with_placeholders;
 
 pub(super) fn record(
     case: &TestCase,
@@ -22,7 +22,7 @@ pub(super) fn record(
     let mut kinds = BTreeMap::new();
     let mut fingerprints = BTreeMap::<_, [BTreeSet<u64>; 2]>::new();
     for call in seen {
-        let key = (role(call.caller), role(call.server), mask(&call.name).into_owned());
+        let key = (role(call.caller), role(call.server), with_placeholders(&call.name));
         let (caller, server, name) = key.clone();
         let [requests, replies] = fingerprints.entry(key.clone()).or_default();
         requests.extend(call.requests);

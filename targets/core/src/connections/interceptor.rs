@@ -479,7 +479,12 @@ impl ActiveFault {
             return false;
         }
         let is_counted = match (&self.fault.named, self.fault.replies) {
-            (Some(name), _) if name != exchange.name => return false,
+            (Some(name), _)
+                if name != exchange.name
+                    && *name != crate::secrets::with_placeholders(exchange.name) =>
+            {
+                return false;
+            }
             (Some(_), Replies::Nth(_)) => {
                 !add_variant(&mut self.fingerprints, exchange.fingerprint)
             }

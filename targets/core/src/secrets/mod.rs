@@ -6,6 +6,7 @@
 //!   results and errors ------> MaskingClient --> history
 //!   text for people ---------> mask -----------> terminal
 //!   quotations of logs ------> mask_quoted ----> verdicts, findings and reports
+//!   text that runs again ----> with_placeholders --> stored commands and steps
 //! ```
 //!
 //! The secrets belong to the process, as the environment that they come from does. Output is masked
@@ -13,8 +14,10 @@
 
 mod credentials;
 mod pattern;
+mod placeholders;
 
 pub use credentials::{mask_credentials, register_token};
+pub use placeholders::{fill_placeholders, with_placeholders};
 
 use pattern::{Match, Pattern};
 use std::borrow::Cow;
@@ -35,6 +38,7 @@ static REGISTERED: RwLock<Option<Arc<Secrets>>> = RwLock::new(None);
 
 /// Masks the value of every variable that this text names as `{env:NAME}`, from now on.
 pub fn register_named_in(text: &str) {
+    placeholders::register(variables_in(text));
     let values = variables_in(text).filter_map(|name| std::env::var(name).ok());
     let mut registered = REGISTERED.write().unwrap_or_else(PoisonError::into_inner);
     let mut all = registered.as_ref().map(|secrets| secrets.values.clone()).unwrap_or_default();

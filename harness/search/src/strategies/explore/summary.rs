@@ -54,7 +54,12 @@ impl Exploration {
             State::LeftoverData => Some(format!("after `{}`, {LEFTOVER_DATA}", it.step)),
             _ => None,
         });
-        self.gap.clone().or(of_step)
+        let mut of_baseline = self.attempts.iter().filter(|it| it.baseline_requests.is_some());
+        let untested = of_baseline.find(|attempt| {
+            self.attempts.iter().all(|it| it.call != attempt.call || it.state == State::Missed)
+        });
+        let of_call = untested.map(|it| format!("no fault hit the call {}", it.call));
+        self.gap.clone().or(of_step).or(of_call)
     }
 
     pub(crate) fn warnings(&self) -> Vec<String> {
