@@ -6,7 +6,7 @@ use harness_case::cli::InventoryArgs;
 use harness_config::exit::{Ending, Failure};
 
 pub(super) fn inventory(args: &InventoryArgs) -> Result<Ending, Failure> {
-    let text = std::fs::read_to_string(&args.hosts).unwrap_or_default();
+    let text = harness_config::text_file::read(&args.hosts).unwrap_or_default();
     if !text.parse::<toml::Table>().is_ok_and(|table| table.contains_key("system")) {
         return ssh::inventory(&args.hosts, args.dry_run, None);
     }

@@ -174,7 +174,7 @@ fn file_of(path: &Path) -> PathBuf {
 /// The first line of a file in which this word stands outside of a comment, with a mark below the
 /// word; empty if there is none.
 pub fn excerpt(path: &Path, word: &str) -> String {
-    let text = std::fs::read_to_string(file_of(path)).unwrap_or_default();
+    let text = crate::text_file::read(file_of(path)).unwrap_or_default();
     let is_of_word = |c: char| c.is_alphanumeric() || "-_".contains(c);
     let is_it = |at: &usize| {
         let before = text[..*at].rsplit('\n').next().unwrap_or_default();

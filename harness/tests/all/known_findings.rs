@@ -65,3 +65,12 @@ fn a_bad_file_of_known_findings_is_refused_with_its_cause() {
     fs::write(path.join("suite.toml"), suite).unwrap();
     expect(path, "suite suite.toml", 64, "--rat");
 }
+
+#[test]
+fn an_oversized_suite_or_inventory_is_refused_like_a_file_of_findings() {
+    let directory = tempfile::tempdir().unwrap();
+    fs::File::create(directory.path().join("big.toml")).unwrap().set_len(2 << 30).unwrap();
+    for command in ["verify big.toml", "suite big.toml", "run raft --on ssh:big.toml"] {
+        expect(directory.path(), command, 64, "larger than 1 MiB");
+    }
+}

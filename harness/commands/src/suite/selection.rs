@@ -10,7 +10,6 @@ use harness_config::shard::Shard;
 use reports::Warnings;
 use reports::suite::{Outcome, SuiteFacts, TestFacts};
 use std::collections::BTreeMap;
-use std::fs;
 
 /// What is to be run, and what an earlier suite found that stays as it is.
 pub(super) struct Selection {
@@ -29,7 +28,7 @@ pub(super) struct Selection {
 /// said before the first one runs.
 pub(super) fn chosen(args: &SuiteArgs) -> Result<Selection, Failure> {
     let file = args.file.display();
-    let text = fs::read_to_string(&args.file).map_err(|error| {
+    let text = harness_config::text_file::read(&args.file).map_err(|error| {
         Failure::Usage(format!(
             "{file} cannot be read: {error}\nsee docs/reference/suites.md for the suite format"
         ))

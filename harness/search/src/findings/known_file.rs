@@ -14,12 +14,9 @@ use harness_run::verdict::judge::CHECKERS;
 use nemesis::registry;
 use serde::Deserialize;
 use std::collections::{BTreeMap, BTreeSet};
-use std::fs::{self, File};
-use std::io::Read;
+use std::fs;
 use std::path::{Path, PathBuf};
 use toml::{Spanned, Value};
-
-const FILE_BYTES_MAX: u64 = 1 << 20;
 
 /// What histories call the steps that are neither a verb nor a fault of the registry.
 const STEP_NAMES: [&str; 6] =
@@ -108,16 +105,9 @@ impl FindingFile {
     }
 
     fn read(path: &Path) -> Result<Self, Failure> {
-        let mut bytes = Vec::new();
-        File::open(path)
-            .and_then(|file| file.take(FILE_BYTES_MAX + 1).read_to_end(&mut bytes))
-            .map_err(|error| refusal(path, &error))?;
-        if bytes.len() as u64 > FILE_BYTES_MAX {
-            return Err(refusal(path, &"it is larger than 1 MiB"));
-        }
-        let text = String::from_utf8(bytes).ok().filter(|it| !it.contains('\0'));
+        let text = harness_config::text_file::read(path).map_err(|error| refusal(path, &error))?;
         // Files that were appended to each other may have several byte order marks.
-        let text = text.ok_or_else(|| refusal(path, &"save it as UTF-8"))?.replace('\u{feff}', "");
+        let text = text.replace('\u{feff}', "");
         let malformed = |error| refusal(path, &toml_error::describe(&text, &error));
         let entries = toml::from_str::<Document<_>>(&text).map_err(malformed)?.finding;
         let places = toml::from_str::<Document<_>>(&text).map_err(malformed)?.finding;

@@ -51,7 +51,8 @@ impl ClusterFile {
         let text = argument.unwrap_or_default();
         let usage = |why: String| Failure::Usage(format!("--on k8s:{text}: {why}"));
         if Path::new(text).extension().is_some_and(|it| it.eq_ignore_ascii_case("toml")) {
-            let contents = std::fs::read_to_string(text).map_err(|it| usage(it.to_string()))?;
+            let contents =
+                harness_config::text_file::read(text).map_err(|it| usage(it.to_string()))?;
             let path = std::path::absolute(text).map_err(|it| usage(it.to_string()))?;
             return Self::read(&contents, path.parent().unwrap_or(&path)).map_err(usage);
         }

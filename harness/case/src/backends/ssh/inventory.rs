@@ -165,8 +165,9 @@ impl Inventory {
 
     /// Whether any host has that grant. Unlike [`Self::find`], this never runs Ansible.
     pub(super) fn grants_power(argument: &str) -> bool {
-        let text =
-            Self::is_file(argument).then(|| std::fs::read_to_string(argument).ok()).flatten();
+        let text = Self::is_file(argument)
+            .then(|| harness_config::text_file::read(argument).ok())
+            .flatten();
         let file =
             text.and_then(|it| toml::from_str::<File>(it.trim_start_matches('\u{feff}')).ok());
         file.is_some_and(|file| {
@@ -217,8 +218,8 @@ impl Inventory {
                 Self::of_names(&hosts.map_err(|error| usage(error.to_string()))?)
             }
             file if Self::is_file(file) => {
-                let text =
-                    std::fs::read_to_string(file).map_err(|error| usage(error.to_string()))?;
+                let text = harness_config::text_file::read(file)
+                    .map_err(|error| usage(error.to_string()))?;
                 let file = std::path::absolute(file).map_err(|error| usage(error.to_string()))?;
                 Self::read(&text, file.parent().unwrap_or(&file)).map_err(usage)?
             }
