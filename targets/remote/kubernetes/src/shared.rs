@@ -11,7 +11,7 @@ use std::collections::VecDeque;
 use std::net::Ipv4Addr;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 use targets_core::environment::{Clock, EnvironmentError, LinkCounters, LinkSeen, NodeEvent};
 use targets_core::links::{Endpoint, LinkMatrix, NodeId};
 use targets_core::seed::Seed;
