@@ -123,6 +123,9 @@ pub fn main_with(own: &'static [Target]) -> ExitCode {
     {
         return harness_commands::dispatch(Action::Node { file: file.into() }, None);
     }
+    // Git takes the usual code for a bad commit.
+    let is_bisection = ["verify", "--bisect"].iter().all(|it| words.iter().any(|word| word == it));
+    let usage = if is_bisection { harness_commands::BISECT_ABORT } else { USAGE };
     match Invocation::parse_words(words) {
         Ok(invocation) => {
             invocation.color.choose();
@@ -132,7 +135,7 @@ pub fn main_with(own: &'static [Target]) -> ExitCode {
         Err(error) => {
             // A closed pipe is the reader's choice, not our failure.
             let _ = error.print();
-            ExitCode::from(if error.use_stderr() { USAGE } else { 0 })
+            ExitCode::from(if error.use_stderr() { usage } else { 0 })
         }
     }
 }

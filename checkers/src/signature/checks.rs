@@ -39,6 +39,7 @@ impl Violation {
         let key_of = |op: &EvidenceOp| history.events().get(op.invoke_index).map(|it| it.key);
         match (self.signature.anomaly, other.signature.anomaly) {
             _ if self.signature.covers(&other.signature) => true,
+            (Anomaly::Lost, _) if other.signature.may_be_lost => true,
             // Registers are independent, but a replica that stays behind is stale for any of them.
             (cause, Anomaly::Stale) if cause.is_damage() && cause != Anomaly::Diverged => {
                 self.ops.iter().any(|one| other.ops.iter().any(|it| key_of(it) == key_of(one)))

@@ -76,6 +76,9 @@ pub struct Signature {
     /// The top of the stack of a crash.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub frames: Vec<String>,
+    /// Without frames, the unusual lines that the process logged before its exit.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub lines: Vec<String>,
     /// Whether the node could not be started again.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub stays_down: bool,
@@ -91,11 +94,24 @@ impl Signature {
 
     /// Whether a bug with this signature accounts for the other one, which is then no worse.
     pub fn covers(&self, other: &Self) -> bool {
+        self.is_of_same_kind(other)
+            && self.lines.iter().all(|line| other.lines.contains(line))
+            && self.stays_down >= other.stays_down
+            && self.may_be_lost >= other.may_be_lost
+    }
+
+    /// Whether two crashes share most of their lines. Other threads log too, so that is enough
+    /// between runs of one scenario.
+    pub fn has_similar_lines(&self, other: &Self) -> bool {
+        let shared = self.lines.iter().filter(|line| other.lines.contains(line)).count();
+        self.is_of_same_kind(other) && 2 * shared > self.lines.len().min(other.lines.len())
+    }
+
+    fn is_of_same_kind(&self, other: &Self) -> bool {
         let exit = |it: &Self| it.exit.as_deref().map(Exit::parse);
-        self.anomaly == Anomaly::Lost && other.may_be_lost
-            || (self.anomaly, &self.name, &self.role) == (other.anomaly, &other.name, &other.role)
-                && (exit(self), &self.frames) == (exit(other), &other.frames)
-                && self.stays_down >= other.stays_down
+        (self.anomaly, &self.role, &self.frames) == (other.anomaly, &other.role, &other.frames)
+            && exit(self) == exit(other)
+            && (self.name == other.name || !self.lines.is_empty())
     }
 
     /// Sorts the worst first.
@@ -119,6 +135,7 @@ impl Signature {
             Anomaly::Crash => "Node crashes",
             Anomaly::Invariant => "Invariant violated",
             Anomaly::Isolation => "Isolation anomaly",
+            Anomaly::Stale if self.may_be_lost => "Lost write or stale read",
             Anomaly::Stale => "Stale read",
             Anomaly::Inconsistent => "Consistency violated",
             Anomaly::Assertion => "Assertion fails",

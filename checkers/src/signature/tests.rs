@@ -54,12 +54,14 @@ fn stale_reads_differ_by_the_role_of_their_node() {
 }
 
 #[test]
-fn a_loss_accounts_for_a_missed_write_only_if_that_is_never_seen_again() {
-    let (lost, overwritten) = (Signature::new(Anomaly::Lost, None), signature("n1 1; write 3"));
-    assert!(lost.covers(&overwritten) && !overwritten.covers(&lost));
-    assert!(!lost.covers(&signature("n1 1; n1 2")));
-    assert!(lost.covers(&signature("n1 1; write 2; n1 2")), "it was written again");
-    assert!(lost.covers(&signature("write 3; n1 2; n1 1")), "even more was lost");
+fn a_missed_write_that_is_never_seen_again_is_neither_a_loss_nor_only_a_stale_read() {
+    let (lost, stale) = (Signature::new(Anomaly::Lost, None), signature("n1 1; n1 2"));
+    assert!(!stale.may_be_lost && !lost.covers(&stale));
+    for steps in ["n1 1; write 3", "n1 1; write 2; n1 2", "write 3; n1 2; n1 1"] {
+        let ambiguous = signature(steps);
+        assert!(ambiguous.may_be_lost && !ambiguous.covers(&lost), "{steps}");
+        assert!(!lost.covers(&ambiguous) && !stale.covers(&ambiguous), "{steps}");
+    }
 }
 
 #[test]

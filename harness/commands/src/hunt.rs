@@ -17,7 +17,7 @@ use harness_config::values::StopOn;
 use harness_run::needs;
 use harness_run::runner::interrupt::Interrupts;
 use harness_search::execution::runner::Runner;
-use harness_search::findings::known::KnownFinding;
+use harness_search::findings::known::{KnownFinding, changed_settings};
 use harness_search::findings::known_file;
 use harness_search::hunt::Hunt;
 use harness_search::state::corpus_directory::CorpusDirectory;
@@ -357,7 +357,11 @@ impl Settings {
         for (position, entry) in journal.rechecked_entries() {
             let case = |own| known_case(self.system, &self.common, own);
             match entry.settings().and_then(|own| own.map(case).transpose()) {
-                Ok(draft) => cases.extend(draft.map(|it| (position, it))),
+                Ok(None) => {}
+                Ok(Some(draft)) => {
+                    journal.void_rate_if(position, !self.keeps_rate(&entry, &draft));
+                    cases.push((position, draft));
+                }
                 Err(why) if position < self.known.len() => {
                     let text = format!(
                         "the scenario of known finding {} cannot run: {why}",
@@ -370,6 +374,21 @@ impl Settings {
             }
         }
         cases
+    }
+
+    /// Whether this hunt repeats a finding with the settings that its rate was measured with.
+    fn keeps_rate(&self, entry: &KnownFinding, draft: &CaseDraft) -> bool {
+        let own = entry.all_settings().ok().flatten();
+        own.and_then(|own| CaseDraft::merge(self.system, own).ok()).is_some_and(
+            |CaseDraft { mut spec, .. }| {
+                // Every hunt sets these itself.
+                let new = &draft.spec;
+                (spec.events, spec.stop_on, spec.restart_crashed) =
+                    (new.events, new.stop_on, new.restart_crashed);
+                spec.faults.clone_from(&new.faults);
+                entry.has_rate_for(&changed_settings(&spec, new))
+            },
+        )
     }
 
     fn has_same_flags(&self, stored: &Subject, new: &Subject) -> bool {

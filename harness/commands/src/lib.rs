@@ -31,6 +31,8 @@ mod suite;
 mod try_system;
 mod verify;
 
+pub use verify::BISECT_ABORT;
+
 pub use run::run_with;
 
 use harness_case::backends::Selection;

@@ -1,8 +1,8 @@
 //! `tribunal verify`: loads findings, repeats each, and says whether it is fixed.
 
 use super::hunt::{own_faults, read_known};
-use harness_case::CaseDraft;
 use harness_case::cli::verify::VerifyFlags;
+use harness_case::{CaseDraft, TestCase};
 use harness_config::PartialSpec;
 use harness_config::exit::{Ending, Failure, conclude};
 use harness_config::system_file::{FILE_NAME, SystemUnderTest};
@@ -13,21 +13,25 @@ use harness_config::terminal::shell;
 use harness_run::needs;
 use harness_run::runner::interrupt::Interrupts;
 use harness_search::execution::runner::Runner;
-use harness_search::findings::known::KnownFinding;
+use harness_search::findings::known::{KnownFinding, changed_settings};
 use harness_search::findings::known_file::{FindingFile, write_rate};
 use harness_search::findings::verify::{Answer, Verification, Verifier};
+use harness_search::output::summary::span;
 use harness_search::state::directory;
 use harness_store::artifacts::find_all_below_current_directory;
+use std::collections::btree_map::{BTreeMap, Entry};
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
-use std::time::Instant;
+use std::rc::Rc;
+use std::time::{Duration, Instant};
 
 /// The directories of verifications in a store, before their numbers, and the file of the results.
 pub(super) const DIRECTORY: &str = "verify-";
 pub(super) const RESULTS: &str = "results.json";
 
 const BISECT_SKIP: u8 = 125;
-const BISECT_ABORT: u8 = 128;
+/// The exit code that stops `git bisect run`.
+pub const BISECT_ABORT: u8 = 128;
 
 /// An entry that can run.
 pub(super) struct Task {
@@ -35,7 +39,8 @@ pub(super) struct Task {
     position: usize,
     entry: KnownFinding,
     is_further_case: bool,
-    known: Vec<KnownFinding>,
+    known: Rc<[KnownFinding]>,
+    changes: Vec<String>,
     pub(super) draft: CaseDraft,
 }
 
@@ -57,7 +62,12 @@ pub(super) fn verify(flags: &VerifyFlags) -> ExitCode {
     of_bisection.filter(|_| flags.bisect).map_or(code, ExitCode::from)
 }
 
+/// Also refuses the flags that are wrong with any system, since no other commit would do better.
 pub(super) fn read_files(flags: &VerifyFlags) -> Result<Vec<FindingFile>, Failure> {
+    if PartialSpec::parse(&flags.run_flags)?.seed.is_some() {
+        return Err(Failure::Usage("--seed: `verify` gives each run its own seed".to_owned()));
+    }
+    flags.known.as_deref().map(FindingFile::read_all).transpose()?;
     let mut files = Vec::new();
     for given in &flags.findings {
         let found = FindingFile::read_all(&locate(given)?)?;
@@ -97,9 +107,7 @@ fn locate(given: &Path) -> Result<PathBuf, Failure> {
 /// Validates all entries before anything starts.
 pub(super) fn tasks(flags: &VerifyFlags, files: &[FindingFile]) -> Result<Vec<Task>, Failure> {
     let (overrides, mut tasks) = (PartialSpec::parse(&flags.run_flags)?, Vec::new());
-    if overrides.seed.is_some() {
-        return Err(Failure::Usage("--seed: `verify` gives each run its own seed".to_owned()));
-    }
+    let mut systems = BTreeMap::new();
     for file in files {
         for (position, entry) in file.entries.iter().enumerate() {
             let in_entry = |why: &dyn std::fmt::Display| {
@@ -110,25 +118,36 @@ pub(super) fn tasks(flags: &VerifyFlags, files: &[FindingFile]) -> Result<Vec<Ta
                 ))
             };
             let target = flags.target.as_deref().or(entry.target.as_deref()).unwrap_or(FILE_NAME);
-            let system = SystemUnderTest::find_unambiguous(target).map_err(|why| {
-                in_entry(&format!("{why}\nif the system file is elsewhere, name it with --target"))
-            })?;
+            let (system, known) = match systems.entry(target) {
+                Entry::Occupied(found) => found.into_mut(),
+                Entry::Vacant(place) => {
+                    let system = SystemUnderTest::find_unambiguous(target).map_err(|why| {
+                        in_entry(&format!(
+                            "{why}\nif the system file is elsewhere, name it with --target"
+                        ))
+                    })?;
+                    place.insert((system, Rc::from(read_known(flags.known.as_deref(), system)?)))
+                }
+            };
+            let (system, known) = (*system, Rc::clone(known));
             file.validate(position, system.target.name, &own_faults(system))?;
             let own =
                 entry.all_settings()?.ok_or_else(|| in_entry(&"it has no scenario to repeat"))?;
             let seed = own.seed.or(Some(None));
+            let original = CaseDraft::merge(system, own.clone());
+            let original = original.map_or_else(|_| own.clone().complete(), |it| it.spec);
             let draft =
                 CaseDraft::merge(system, PartialSpec { seed, ..overrides.clone().over(own) });
             let draft = draft
                 .and_then(|it| it.clone().resolve().map(|_| it))
                 .map_err(|why| in_entry(&why))?;
-            let known = read_known(flags.known.as_deref(), system)?;
             tasks.push(Task {
                 file: file.path.clone(),
                 position,
                 entry: entry.clone(),
                 is_further_case: file.entries.iter().any(|it| entry.is_unmeasured_case_of(it)),
                 known,
+                changes: changed_settings(&original, &draft.spec),
                 draft,
             });
         }
@@ -195,6 +214,18 @@ fn conclusion(results: &[Verification], total: usize) -> String {
     format!("\noverall: {} (of {total} scenarios, {counts})", answer.words())
 }
 
+fn estimate(case: &TestCase, runs: usize) -> String {
+    if case.is_simulated() || case.is_exec() || case.spec.crash_states.is_some() {
+        return format!("  it takes up to {runs} runs; the progress line estimates their time");
+    }
+    let scenario_ms = case.scenarios().iter().map(nemesis::scenario::Scenario::shortest_ms).max();
+    let each = scenario_ms.map_or(case.spec.time, Duration::from_millis) + case.spec.settle;
+    let total = span((each.as_nanos() as u64).saturating_mul(runs as u64));
+    format!(
+        "  it takes up to {runs} runs: about {total} one at a time, plus the start of each cluster"
+    )
+}
+
 fn run_task(
     flags: &VerifyFlags,
     task: &Task,
@@ -212,21 +243,27 @@ fn run_task(
     if case.is_exec() {
         announce(harmless_sentence(&format!("running {}", shell::command(&case.spec.command))));
     }
-    let (mut progress, began) = (Progress::new(flags.progress), Instant::now());
-    progress.phase("waiting for the first run", 0);
     let verifier = Verifier {
         runner,
         is_further_case: task.is_further_case,
         known: &task.known,
         measured_runs: flags.measure.map(usize::from),
+        changes: &task.changes,
     };
+    announce(estimate(&case, verifier.planned_runs(&task.entry)));
+    let (mut progress, began) = (Progress::new(flags.progress), Instant::now());
+    progress.phase("waiting for the first run", 0);
     let result = verifier.verify(&task.entry, &task.draft, &mut |runs, planned| {
+        let elapsed_ns = began.elapsed().as_nanos() as u64;
+        let left_ns =
+            (elapsed_ns / runs as u64).saturating_mul(planned.saturating_sub(runs) as u64);
         progress
-            .line(began.elapsed().as_nanos() as u64, || format!("{runs} of about {planned} runs"));
+            .line(elapsed_ns, || format!("{runs} of about {planned} runs, {} left", span(left_ns)));
     });
     progress.finish();
     let result = result?;
     announce(format!("{}: {}\n  {}", result.answer.words(), result.title, result.why));
+    announce(format!("  runs    {}", result.runs));
     result.report.iter().for_each(|it| announce(format!("  report  {it}")));
     result.command.iter().for_each(|it| announce(format!("  run it  {it}")));
     if !matches!(result.answer, Answer::Fixed | Answer::StillOccurs) {
@@ -234,7 +271,12 @@ fn run_task(
     }
     // The runs of a fixed system must not erase the rate.
     if flags.measure.is_some() && result.rate.failed > 0 {
-        write_rate(&task.file, task.position, result.rate)?;
+        write_rate(
+            &task.file,
+            task.position,
+            result.runs.rate(),
+            &task.entry.fingerprint(&task.changes),
+        )?;
         announce(format!("  the rate was written to {file}"));
     }
     Ok(result)

@@ -1,11 +1,15 @@
-//! The search loop and the shrink loop, against an executor that starts no process.
+//! The search loop, the shrink loop and `verify`, against an executor that starts no process.
 
 use crate::analysis::observation::Observation;
 use crate::analysis::recipe::Recipe;
 use crate::execution::runner::Runner;
+use crate::findings::finding::Finding;
+use crate::findings::known::KnownFinding;
+use crate::findings::verify::{Answer, Verifier};
 use crate::hunt::Hunt;
 use crate::shrink::{Listener, ShrinkBudget, Shrinker};
 use crate::state::journal::{Journal, Subject};
+use checkers_core::verdict::{Judgement, Verdict};
 use harness_case::{CaseDraft, TestCase};
 use harness_config::exit::Ending;
 use harness_config::terminal::progress::Progress;
@@ -13,6 +17,8 @@ use harness_config::{PartialSpec, terminal};
 use harness_run::executor::outcome::CaseOutcome;
 use harness_run::verdict::injected::TimedStep;
 use nemesis::scenario::Scenario;
+use nemesis::scenario::step::Target;
+use std::sync::Mutex;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 /// A run in which every fault takes effect, a second after the previous one.
@@ -28,7 +34,13 @@ fn observation(case: &TestCase, fails: bool) -> Observation {
     for kind in case.scenarios().into_iter().flat_map(Scenario::into_steps) {
         let Some(fault) = kind.action().map(|it| it.0.name().to_owned()) else { continue };
         let start_ms = 1000 * (observed.steps.len() as u64 + 1);
-        observed.steps.push(TimedStep::new(&fault, kind, start_ms, start_ms + 100));
+        let victims = match kind.action() {
+            Some((_, Target::Nodes(nodes))) => nodes.iter().copied().collect(),
+            _ => Default::default(),
+        };
+        observed
+            .steps
+            .push(TimedStep { victims, ..TimedStep::new(&fault, kind, start_ms, start_ms + 100) });
         observed.tried.faults.insert(fault, 1);
     }
     let supported = nemesis::registry::all().iter().filter(|it| case.why_never(it).is_none());
@@ -134,6 +146,77 @@ fn a_shrink_keeps_the_needed_steps_and_never_has_more_faults_than_its_input() {
                 Vec::from_iter(recipe.steps.iter().map(|it| it.kind.print(&recipe.roster))),
                 needed
             );
+        }
+    }
+}
+
+#[test]
+fn a_shrink_reduces_the_victims_and_the_strength() {
+    for (needed, expected) in [("n2", "pause n2 for 1s"), ("power-off", "power-off n1")] {
+        let recipe = shrink("power-off n1 n2 n3", &[needed], 1);
+        assert_eq!(recipe.steps[0].kind.print(&recipe.roster), expected);
+    }
+}
+
+/// Minimizes a failure of a bug with this rate as a hunt does. If that gives it a measured rate,
+/// the result is the answer of `verify` once the bug has the other rate.
+fn verify_after_hunt(seed: u64, [before, after]: [u64; 2]) -> Option<Answer> {
+    let draft = CaseDraft::parse(["raft", "--scenario", "pause n1"]).unwrap();
+    let case = draft.clone().resolve().unwrap();
+    let mut original = observation(&case, true);
+    let mut finding = Finding::new(&mut original, "".as_ref())?;
+    let passed =
+        original.judgements.iter().map(|it| Judgement { verdict: Verdict::Valid, ..it.clone() });
+    let (passed, percent) = (Vec::from_iter(passed), AtomicU64::new(before));
+    let random = Mutex::new(targets_core::seed::Seed(seed).stream("runs"));
+    let execute = |case: &TestCase| {
+        let fails = case.spec.scenario.as_ref().unwrap().contains("pause")
+            && random.lock().unwrap().below(100) < percent.load(Ordering::Relaxed);
+        let mut observed = observation(case, fails);
+        observed.judgements.extend(passed.iter().filter(|_| !fails).cloned());
+        observed
+    };
+    let mut runner = Runner::new(std::path::PathBuf::new(), &case.environment, Some(1), &|| false);
+    runner.fake_executor = Some(&execute);
+    let mut improved = |recipe: &Recipe, observed: Option<&mut _>, rate| {
+        finding.improve(recipe, observed, rate, "".as_ref());
+    };
+    let listener = Listener { improved: &mut improved, progress: &mut |_| {} };
+    // Some hunts run out of time while they measure.
+    let budget = ShrinkBudget::runs([25, 50, 400][seed as usize % 3]);
+    Shrinker::new(&runner, original, None, budget, listener)?.run();
+    finding.rate.passes_needed()?;
+    percent.store(after, Ordering::Relaxed);
+    let verifier = Verifier {
+        runner: &runner,
+        known: &[],
+        measured_runs: None,
+        is_further_case: false,
+        changes: &[],
+    };
+    Some(
+        verifier
+            .verify(&KnownFinding::of(&finding, "raft"), &draft, &mut |_, _| {})
+            .unwrap()
+            .answer,
+    )
+}
+
+#[test]
+fn a_fix_is_confirmed_with_the_rate_that_a_hunt_has_measured() {
+    assert_eq!(verify_after_hunt(2, [100, 0]), Some(Answer::Fixed));
+    assert_eq!(verify_after_hunt(2, [100, 100]), Some(Answer::StillOccurs));
+}
+
+mod slow {
+    use super::{Answer, verify_after_hunt};
+
+    #[test]
+    fn an_unfixed_bug_is_called_fixed_at_most_once_in_a_hundred_times() {
+        for percent in [1, 2, 5, 10, 20, 50] {
+            let answers = (0..).filter_map(|seed| verify_after_hunt(seed, [percent; 2]));
+            let wrong = answers.take(200).filter(|it| *it == Answer::Fixed).count();
+            assert!(wrong <= 2, "{percent} %: {wrong} of 200");
         }
     }
 }

@@ -54,7 +54,10 @@ fn a_bad_file_of_known_findings_is_refused_with_its_cause() {
         (entry.replace("[]", "[\n{ fault = 'kil' }]"), "line 5: finding a: unknown fault"),
         (format!("{entry}signature = {{ anomaly = 'lost', nme = 'x' }}"), "line 5"),
         (format!("{entry}system = 'paxos'"), "a finding of paxos, not of raft"),
-        (entry.replace("causes = []", ""), "missing field `causes`"),
+        (entry.replace("causes = []", ""), "missing field `caused-by`"),
+        (format!("{entry}caused-by = ['kill']"), "line 5"),
+        (format!("{entry}any-fault = true"), "needs a date"),
+        (format!("{entry}until = '31.3.2027'"), "expected a date"),
         (entry.replace("durability", "crashes"), "needs its `message`"),
         (format!("{entry}flags = '--rat 5'"), "--rat"),
     ] {

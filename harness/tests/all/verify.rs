@@ -38,6 +38,9 @@ fn a_finding_is_fixed_only_if_it_passes_as_often_as_its_rate_requires() {
     expect(path, verify, 3, "has no finding");
     expect(path, "verify lost-123456 --bisect", 128, "no lost-123456.toml");
     fs::write(path.join("findings/a.toml"), FINDING).unwrap();
+    for mistake in ["--tim 1s", "-- --rat 5", "--known absent"] {
+        expect(path, &format!("{verify} --bisect {mistake}"), 128, "");
+    }
     expect(path, verify, 64, "a finding of four-bugs, not of crashes");
     plant(path, "none");
     expect(path, verify, 2, "no measured rate");
@@ -54,6 +57,7 @@ fn a_finding_is_fixed_only_if_it_passes_as_often_as_its_rate_requires() {
     expect(path, &format!("{verify} --bisect"), 125, "a different failure occurred");
     plant(path, "none");
     expect(path, &format!("{verify} --time 1ms"), 2, "it was stopped after 0 of");
+    expect(path, &format!("{verify} -- --rate 50"), 2, "other settings than --rate 50");
     expect(path, verify, 0, "fixed: Acknowledged write lost");
 }
 
@@ -118,6 +122,8 @@ fn a_finding_is_not_fixed_if_a_further_case_fails_or_a_fault_has_no_effect() {
     for (text, code, phrase) in [
         (entry("", fault, 10) + &entry("", fault, 0), 0, "runs of this further case passed"),
         (entry("", fault, 10) + &entry("--bug stale-read", fault, 0), 1, "overall: still occurs"),
+        (entry("", fault, 10).replace("linearizable", "verify"), 2, "`verify` did not run"),
+        (entry("", fault, 10) + "measured-with = 'other'", 2, "measured with other settings"),
         (entry("", impossible, 10), 2, "runs had no result"),
     ] {
         fs::write(directory.path().join("a.toml"), text).unwrap();

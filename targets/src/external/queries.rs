@@ -17,6 +17,14 @@ use targets_core::secrets::{mask, mask_quoted};
 /// Decoding and masking may shorten an output that has reached its limit.
 const LIMIT_MARGIN_BYTES: usize = 16 << 10;
 
+impl super::SystemFile {
+    /// The commands of all invariants, as their results name them.
+    #[doc(hidden)]
+    pub fn invariant_commands(&self) -> impl Iterator<Item = String> {
+        self.cluster.verify.iter().chain(self.cluster.assert.values().flatten()).map(shown)
+    }
+}
+
 impl Operator {
     /// Runs each command of a query once.
     pub fn query(&self, query: &Query, cancelled: &dyn Fn() -> bool) -> Vec<CommandResult> {

@@ -66,7 +66,7 @@ impl Evaluation {
         let has_several = results.iter().any(|it| it.command != results[0].command);
         let violated = results.iter().filter(|it| has_several && it.is_violation);
         Self {
-            violated: violated.map(|it| quoted(&it.command, COMMAND_CHARS_MAX)).collect(),
+            violated: violated.map(|it| name_of(&it.command)).collect(),
             step,
             time_ns,
             failure: worst.map_or(Some("no command finished".to_owned()), CommandResult::failure),
@@ -113,6 +113,11 @@ pub fn by_name(history: &History) -> Vec<(String, OrderEvidence)> {
         all.extend(evaluation.violated.into_iter().map(|name| (name, evidence.clone())));
     }
     all
+}
+
+/// What [`by_name`] calls one of several commands.
+pub fn name_of(command: &str) -> String {
+    quoted(command, COMMAND_CHARS_MAX)
 }
 
 /// Judges the recorded evaluations; nothing if there are none, and none was due after healing.

@@ -108,7 +108,7 @@ impl NodeOutput {
             |us: Option<i64>| us.is_none_or(|us| us.abs_diff(*unix_us) <= CHILD_EXIT_WITHIN_US);
         match *exit {
             Exit::Signal(signal) if exit.is_program_error() => {
-                // A report says more about the same crash. An ignored one accounts only for an abort.
+                // A report says more about the same crash. An ignored one explains only an abort.
                 let report = self.fatal_reports.iter_mut().find(|((us, is_ignored), count)| {
                     **count > 0 && is_near(*us) && (!is_ignored || signal == nix::libc::SIGABRT)
                 });

@@ -8,12 +8,17 @@ use regex::Regex;
 use std::collections::BTreeSet;
 use std::fs::File;
 use std::io::Read;
+use std::ops::RangeInclusive;
 use std::sync::LazyLock;
-use targets_core::events::mask_line;
+use targets_core::events::{mask_line, mask_message};
 use targets_core::links::NodeId;
 use targets_linux::cluster::without_stamp;
 
 const LOG_BYTES_MAX: u64 = 16 << 20;
+
+/// These bound the file of a finding, whatever a node logs.
+const FINAL_LINES_MAX: usize = 20;
+const MESSAGE_BYTES_MAX: usize = 8192;
 
 /// Words of the line in which a program says why it ends, the most telling first.
 const FATAL_WORDS: [&str; 4] = ["panic", "fatal", "assert", "abort"];
@@ -27,8 +32,12 @@ static SOURCE_DIRECTORIES: LazyLock<Regex> =
 #[derive(Default)]
 pub(crate) struct NodeLog {
     lines: Vec<String>,
+    /// Of each line, since the start of the run.
+    times_ns: Vec<Option<u64>>,
     reports: Vec<Located<usize>>,
-    /// The masked lines of the time in which the run was still passing; nothing without times.
+    /// The messages of the time in which the run was still passing.
+    usual_messages: BTreeSet<String>,
+    /// The same as earlier releases masked them; nothing without times.
     usual: Option<BTreeSet<String>>,
 }
 
@@ -38,22 +47,23 @@ impl NodeLog {
         for log in logs_of(&run.file("nodes"), node) {
             let _ = File::open(log).and_then(|it| it.take(LOG_BYTES_MAX).read_to_end(&mut bytes));
         }
-        let until_us = StoredContext::read(run)
-            .map(|it| it.origin_unix_us.saturating_add_unsigned(passing_until_ns / 1000));
-        Self::parse(&String::from_utf8_lossy(&bytes), until_us)
+        let origin_us = StoredContext::read(run).map(|it| it.origin_unix_us);
+        Self::parse(&String::from_utf8_lossy(&bytes), origin_us, passing_until_ns)
     }
 
-    fn parse(text: &str, passing_until_us: Option<i64>) -> Self {
+    fn parse(text: &str, origin_us: Option<i64>, passing_until_ns: u64) -> Self {
         let mut log = Self::default();
         for line in text.lines() {
             let (stamp, line) = line.split_at(line.len() - without_stamp(line.as_bytes()).len());
-            if let (Some(until_us), Ok(time)) =
-                (passing_until_us, stamp.trim_end().parse::<jiff::Timestamp>())
-            {
-                log.usual
-                    .get_or_insert_default()
-                    .extend((time.as_microsecond() < until_us).then(|| mask_line(line)));
+            let time = stamp.trim_end().parse::<jiff::Timestamp>().ok();
+            let time_ns = time.zip(origin_us).map(|(time, origin_us)| {
+                time.as_microsecond().saturating_sub(origin_us).saturating_mul(1000)
+            });
+            if let Some(is_passing) = time_ns.map(|ns| ns < passing_until_ns.cast_signed()) {
+                log.usual.get_or_insert_default().extend(is_passing.then(|| mask_line(line)));
+                log.usual_messages.extend(is_passing.then(|| message_of(line)));
             }
+            log.times_ns.push(time_ns.and_then(|ns| ns.try_into().ok()));
             log.lines.push(line.to_owned());
         }
         log.reports = ReportReader::read(log.lines.iter().map(String::as_bytes).enumerate());
@@ -74,12 +84,58 @@ impl NodeLog {
         }
     }
 
-    /// The report with this line, which so many later failures have too.
-    pub(crate) fn report_with(&self, quoted: &str, later_failures: usize) -> Option<&CrashReport> {
+    /// The position of a quoted line, which so many later failures have too.
+    pub(crate) fn position_of(&self, quoted: &str, later_failures: usize) -> Option<usize> {
         let positions = self.positions_of(quoted);
-        let at = positions.get(positions.len().saturating_sub(later_failures + 1))?;
+        positions.get(positions.len().saturating_sub(later_failures + 1)).copied()
+    }
+
+    pub(crate) fn time_ns(&self, position: usize) -> Option<u64> {
+        self.times_ns[position]
+    }
+
+    /// The report with such a line.
+    pub(crate) fn report_with(&self, quoted: &str, later_failures: usize) -> Option<&CrashReport> {
+        let at = &self.position_of(quoted, later_failures)?;
         self.reports.iter().find(|([first, last], _)| (first..=last).contains(&at)).map(|it| &it.1)
     }
+
+    /// The unusual messages of this time, and of the lines that an exit quotes, each with its
+    /// position. A log without times has only the latter.
+    pub(crate) fn final_messages(
+        &self,
+        span_ns: &RangeInclusive<u64>,
+        quoted: &[(&str, Option<usize>)],
+    ) -> Vec<String> {
+        let timed = self.lines.iter().zip(&self.times_ns);
+        let recent = timed.filter(|(_, ns)| ns.is_some_and(|ns| span_ns.contains(&ns)));
+        let uncut = quoted.iter().map(|(line, at)| at.map_or(*line, |at| &self.lines[at]));
+        let mut seen = BTreeSet::new();
+        let mut unusual = |line: &str| {
+            Some(message_of(line)).filter(|it| {
+                !it.is_empty() && !self.usual_messages.contains(it) && seen.insert(it.clone())
+            })
+        };
+        let mut messages =
+            Vec::from_iter(recent.rev().filter_map(|it| unusual(it.0)).take(FINAL_LINES_MAX));
+        messages.extend(uncut.rev().filter_map(unusual));
+        messages.reverse();
+        messages
+    }
+}
+
+/// Without what differs between runs. Of a JSON record, only the message and its error count.
+fn message_of(line: &str) -> String {
+    let line = anstream::adapter::strip_str(line).to_string();
+    let record = serde_json::from_str::<serde_json::Value>(&line).unwrap_or_default();
+    let field = |names: [&str; 2]| names.iter().find_map(|name| record.get(name));
+    let text = match (field(["message", "msg"]), field(["error", "err"])) {
+        (Some(message), Some(error)) => format!("{message}: {error}").replace('"', ""),
+        (Some(message), None) => message.to_string(),
+        (None, _) => line,
+    };
+    let text = &text[..text.floor_char_boundary(MESSAGE_BYTES_MAX)];
+    mask_message(&SOURCE_DIRECTORIES.replace_all(text, "$1$2"))
 }
 
 fn mask(line: &str) -> String {
@@ -91,8 +147,8 @@ pub(crate) fn name_of(report: &CrashReport) -> String {
     Vec::from_iter(report.message.iter().map(|it| mask(it)).filter(|it| !it.is_empty())).join(": ")
 }
 
-/// The line of an excerpt that says why a program ends, and its masked message. It names a crash
-/// without a report of the runtime, and every crash in the known findings of earlier releases.
+/// The line of an excerpt that says why a program ends, and its masked message. It is the title
+/// of a crash without a report, and identifies crashes in the known findings of earlier releases.
 /// A program that a signal has ended did not get to log an ordinary error about that.
 pub(crate) fn message<'a>(lines: &[&'a str], was_signalled: bool) -> Option<(&'a str, String)> {
     let mut words = FATAL_WORDS.iter().chain(ERROR_WORDS.iter().filter(|_| !was_signalled));
@@ -151,7 +207,7 @@ mod tests {
             ),
         ] {
             assert_eq!(
-                NodeLog::parse(log, None).report_with(quoted, 0).unwrap().frames.join(" "),
+                NodeLog::parse(log, None, 0).report_with(quoted, 0).unwrap().frames.join(" "),
                 frames
             );
         }
@@ -161,15 +217,33 @@ mod tests {
     fn a_line_that_a_passing_node_logs_is_usual() {
         let text = "1970-01-01T00:00:01.000000Z error 1\n1970-01-01T00:00:03.000000Z error 1\n\
                     1970-01-01T00:00:03.000000Z bad log";
-        for log in [NodeLog::parse(text, Some(2_000_000)), NodeLog::parse(text, None)] {
+        for log in [NodeLog::parse(text, Some(0), 2_000_000_000), NodeLog::parse(text, None, 0)] {
             assert!(log.is_usual("error 1", 1) && !log.is_usual("bad log", 1));
+        }
+    }
+
+    #[test]
+    fn the_final_messages_are_whole_in_any_language_and_format() {
+        let padding = "word ".repeat(60);
+        for (lines, expected) in [
+            ("stale lock 7|ready|a|b|Fatal error", "stale lock|a|b|Fatal error".to_owned()),
+            ("журнал 7 повреждён|日志损坏", "журнал * повреждён|日志损坏".to_owned()),
+            (&*format!("{padding}gap"), format!("{padding}gap")),
+            (&*format!(r#"{{"a":"{padding}","message":"gap"}}"#), "gap".to_owned()),
+            (r#"{"level":"fatal","msg":"open","error":"bad crc"}"#, "open: bad crc".to_owned()),
+        ] {
+            let timed = [(1, "ready"), (3, "long ago")].into_iter();
+            let timed = timed.chain(lines.split('|').map(|line| (5, line)));
+            let text = timed.map(|(s, line)| format!("1970-01-01T00:00:0{s}.000000Z {line}\n"));
+            let log = NodeLog::parse(&String::from_iter(text), Some(0), 2_000_000_000);
+            assert_eq!(log.final_messages(&(4_000_000_000..=u64::MAX), &[]).join("|"), expected);
         }
     }
 
     proptest::proptest! {
         #[test]
         fn any_log_can_be_searched(text in "(panic|é|\n| |\tat |1: |a\\.b|\\(|\\)|Traceback){0,40}") {
-            let log = NodeLog::parse(&text, Some(0));
+            let log = NodeLog::parse(&text, Some(0), 0);
             let mut reports = text.lines().filter_map(|line| log.report_with(line, 1));
             assert!(reports.all(|it| it.frames.len() <= 2));
         }

@@ -6,11 +6,12 @@ use super::symptom::CRASHES;
 use checkers::signature::{Anomaly, Signature, Violation};
 use checkers_core::crashes::{Incident, LOG_MATCH_NOTE};
 use checkers_core::history::History;
-use checkers_core::history::model::Exit;
+use checkers_core::history::model::{Exit, ProcessExit};
 use checkers_core::history::notes::{NOTE_DELAY_NS, Phase};
 use checkers_core::verdict::EvidenceOp;
 use harness_run::verdict::run_checks;
 use std::collections::BTreeMap;
+use std::ops::RangeInclusive;
 use targets_core::events::mask_line;
 use targets_core::links::NodeId;
 
@@ -51,7 +52,7 @@ impl Observation {
             let own = of_node.iter().position(|it| it.index == op.invoke_index);
             let cause = own.or_else(|| last_failed_start(history, op, &of_node));
             let (mut signature, former_name) = match cause {
-                Some(at) => site_of(&of_node, at, log),
+                Some(at) => site_of(history, &of_node, at, log),
                 None => {
                     let name = (op.f == LOG_MATCH_NOTE).then(|| mask_line(&op.text));
                     (Signature::new(Anomaly::Crash, name.as_deref()), name)
@@ -88,12 +89,19 @@ fn passing_until_ns(history: &History, first_crash_ns: Option<u64>) -> u64 {
 }
 
 /// The signature of a failure, and the name that earlier releases gave it.
-fn site_of(failures: &[&Incident<'_>], at: usize, log: &NodeLog) -> (Signature, Option<String>) {
+fn site_of(
+    history: &History,
+    failures: &[&Incident<'_>],
+    at: usize,
+    log: &NodeLog,
+) -> (Signature, Option<String>) {
     let Incident { exit, log: lines, .. } = failures[at];
     let count = |among: &[&Incident<'_>], line: &str| {
         among.iter().filter(|it| it.log.iter().any(|it| it == line)).count()
     };
     let report_with = |line: &str| log.report_with(line, count(&failures[at + 1..], line));
+    let position_of = |line: &str| log.position_of(line, count(&failures[at + 1..], line));
+    let quoted = Vec::from_iter(lines.iter().map(|line| (line.as_str(), position_of(line))));
     let is_telling = |line: &&str| exit.is_none() || !log.is_usual(line, count(failures, line));
     let lines = Vec::from_iter(lines.iter().map(String::as_str).filter(is_telling));
     let was_signalled =
@@ -103,14 +111,40 @@ fn site_of(failures: &[&Incident<'_>], at: usize, log: &NodeLog) -> (Signature, 
     let mut reports = lines.iter().filter_map(|line| report_with(line));
     let report = reports.find(|it| it.kind.is_some()).or_else(|| report_with(line?));
     let frames = report.iter().flat_map(|it| &it.frames);
-    let signature = Signature {
+    let mut signature = Signature {
         anomaly: Anomaly::Crash,
         name: report.map(crash_site::name_of).or(former_name.clone()),
         exit: exit.map(|it| it.status.clone()),
         frames: frames.map(|it| harness_config::terminal::screen::harmless(it)).collect(),
         ..Signature::default()
     };
+    if let Some(exit) = exit.filter(|_| signature.frames.is_empty()) {
+        let span_ns = final_span_ns(history, exit);
+        // The tail of a log may be old. An error in it counts anyway, as a shutdown may be slow.
+        let is_wanted = |it: &(&str, Option<usize>)| match it.1.and_then(|at| log.time_ns(at)) {
+            Some(ns) => ns >= *span_ns.start() || line == Some(it.0),
+            None => lines.contains(&it.0),
+        };
+        let quoted = Vec::from_iter(quoted.into_iter().filter(is_wanted));
+        signature.lines = log.final_messages(&span_ns, &quoted);
+        let messages = Vec::from_iter(signature.lines.iter().map(String::as_str));
+        let title = crash_site::message(&messages, was_signalled).map(|it| it.0);
+        let title = title.or(messages.last().copied()).map(String::from);
+        signature.name = report.map(crash_site::name_of).or(title);
+    }
     (signature, former_name)
+}
+
+/// The end of a process's life: since its last response, and at least its last second.
+fn final_span_ns(history: &History, exit: &ProcessExit) -> RangeInclusive<u64> {
+    let model = history.model();
+    let kills = model.faults.iter().filter(|it| it.killed.contains(&exit.node));
+    let exits = model.exits.iter().filter(|it| it.node == exit.node).map(|it| it.at);
+    let ends = kills.filter_map(|it| it.applied).chain(exits).filter(|at| *at < exit.at);
+    let served = last_response(history, &exit.node, exit.at.index);
+    let served_ns = served.map_or(u64::MAX, |index| history.events()[index].time_ns);
+    let start_ns = served_ns.min(exit.at.time_ns.saturating_sub(NOTE_DELAY_NS));
+    ends.map(|at| at.time_ns).fold(start_ns, u64::max)..=exit.at.time_ns
 }
 
 /// Whether the last word on a node is that it could not be started.

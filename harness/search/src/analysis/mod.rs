@@ -1,5 +1,6 @@
 //! What one run shows: its symptoms, and the steps that led to them.
 
+pub(crate) mod causes;
 pub(crate) mod crash_site;
 pub(crate) mod crash_violations;
 pub mod observation;

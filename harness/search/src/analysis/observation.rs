@@ -7,7 +7,7 @@ use checkers_core::history::{EventType, History, Process};
 use checkers_core::reason::Reason;
 use checkers_core::service::calls::Calls;
 use checkers_core::service::exploration::AttemptResult;
-use checkers_core::service::{Attempt, Record};
+use checkers_core::service::{Attempt, Record, verify};
 use checkers_core::verdict::{Judgement, Verdict};
 use harness_case::TestCase;
 use harness_case::backends::Site;
@@ -75,6 +75,8 @@ pub struct Observation {
     /// If it is an attempt of an exploration.
     pub(crate) attempt: Option<AttemptResult>,
     pub(crate) calls: Option<Calls>,
+    /// Its `assert` steps, and `verify` if that ran.
+    pub(crate) evaluated_invariants: Vec<String>,
     store: Option<PathBuf>,
 }
 
@@ -110,6 +112,7 @@ impl Observation {
             frequent_functions: Vec::new(),
             attempt: None,
             calls: None,
+            evaluated_invariants: Vec::new(),
             store: None,
         }
     }
@@ -187,6 +190,9 @@ impl Observation {
             observed.attempt = AttemptResult::all_in(&history).last().map(|(_, it)| it);
             observed.calls = Calls::all_in(&history).last().map(|(_, it)| it);
         }
+        let evaluations = verify::Evaluation::all_in(&history);
+        observed.evaluated_invariants =
+            evaluations.map(|(_, it)| it.step.unwrap_or(verify::CHECKER.to_owned())).collect();
         if observed.case.spec.events {
             observed.slowest_operation_ms = slowest_operation_ms(&history);
         }

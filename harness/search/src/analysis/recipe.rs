@@ -1,6 +1,7 @@
 //! A failing run as a scenario that can be made smaller, or more likely to fail. Pure.
 
 use super::relative_targets::with_relative_target;
+use super::symptom::Cause;
 use crate::space::admission::Admission;
 use checkers_core::sorting::SharedSort;
 use harness_case::{CaseDraft, TestCase};
@@ -96,11 +97,38 @@ impl Recipe {
     pub(crate) fn complexity(&self) -> impl Ord + use<> {
         let events = self.steps.iter().filter_map(|it| it.kind.event_step()).count();
         let length_ms: u64 = self.steps.iter().filter_map(|it| it.kind.length_ms()).sum();
-        (self.steps.len(), events, !self.is_compact, length_ms, !self.ends_at_once)
+        let strength: u8 = self.steps.iter().map(strength_of).fold(0, u8::saturating_add);
+        let victims: usize = self.steps.iter().map(|it| it.victims.len()).sum();
+        (
+            self.steps.len(),
+            strength,
+            victims,
+            events,
+            !self.is_compact,
+            length_ms,
+            !self.ends_at_once,
+        )
     }
 
     pub(crate) fn with_steps(&self, steps: &[TimedStep]) -> Self {
         Self { steps: steps.to_vec(), ..self.clone() }
+    }
+
+    /// A run stops right at its violation, which leaves a fault just long enough for those very
+    /// requests. In another run they come at other times.
+    pub(crate) fn uninterrupted_steps(&self, evidence_ms: Option<&u64>) -> Vec<TimedStep> {
+        let mut steps = self.steps.clone();
+        for step in steps
+            .iter_mut()
+            .filter(|it| Some(&it.start_ms) <= evidence_ms && it.healed_ms >= self.main_ms)
+        {
+            let least_ms = if self.is_simulated() { 5000 } else { 1000 };
+            if let Some(length_ms) = step.kind.length_ms().filter(|ms| *ms < least_ms) {
+                step.kind.set_length_ms(least_ms);
+                step.healed_ms += least_ms - length_ms;
+            }
+        }
+        steps
     }
 
     /// The recipe in the try of this number. A simulated one would otherwise be the same each time.
@@ -249,6 +277,12 @@ impl Recipe {
         let flags = ["--scenario"].into_iter().chain((!self.is_simulated()).then_some("--seed"));
         Ok(without_flags(self.spec()?.portable_words(), flags))
     }
+}
+
+/// 0 for a fault that only interrupts nodes or links, 1 for a restart, and 2 for any other.
+pub(crate) fn strength_of(step: &TimedStep) -> u8 {
+    let fault = Cause::of(step);
+    if fault.is_interruption() { u8::from(fault.ends_process()) } else { 2 }
 }
 
 /// Removes the first occurrence of each flag, with its value.

@@ -13,6 +13,9 @@ use targets_core::events::Event;
 pub(crate) const CRASHES: &str = "crashes";
 pub(crate) const ASSERTIONS: &str = "assertions";
 
+/// The check of a case in which a bundled system or the harness panicked.
+pub const PANIC: &str = "panic";
+
 /// The class of the cause of a bug that needs no fault. Every fault is a stronger form of it.
 pub(crate) const NO_FAULT: &str = "none";
 
@@ -48,6 +51,46 @@ impl Symptom {
             && self.signature.as_ref().is_some_and(|it| it.name.is_some())
     }
 
+    /// Whether it is a crash that left nothing to tell it from other crashes.
+    pub(crate) fn is_unidentified_crash(&self) -> bool {
+        let Signature { anomaly, name, frames, lines, .. } = self.signature();
+        anomaly == Anomaly::Crash && name.is_none() && frames.is_empty() && lines.is_empty()
+    }
+
+    /// The stale read and the loss that its evidence fits, if it is ambiguous.
+    pub(crate) fn interpretations(&self) -> Option<[Self; 2]> {
+        let own = self.signature.clone().filter(|it| it.may_be_lost)?;
+        let both = [Signature { may_be_lost: false, ..own }, Signature::new(Anomaly::Lost, None)];
+        Some(both.map(|it| Self { signature: Some(it), ..self.clone() }))
+    }
+
+    pub(crate) fn is_ambiguous(&self) -> bool {
+        self.signature.as_ref().is_some_and(|it| it.may_be_lost)
+    }
+
+    /// Whether another run of its scenario shows the same bug, in a form that is no milder.
+    pub(crate) fn is_repeated_by(&self, other: &Self) -> bool {
+        let (own, new) = (self.signature(), other.signature());
+        other.covers(self)
+            || self.interpretations().iter().flatten().any(|it| other.covers(it))
+            || self.signature.is_none() && self.covers(other)
+            || own.has_similar_lines(&new) && new.stays_down >= own.stays_down
+    }
+
+    /// As earlier releases recorded it: with one line of a crash, and without any ambiguity.
+    pub(crate) fn in_released_form(&self) -> Self {
+        let mut released = self.clone();
+        if let Some(signature) = &mut released.signature {
+            signature.may_be_lost = false;
+            signature.lines.clear();
+            if signature.anomaly == Anomaly::Crash {
+                signature.name =
+                    self.crash.clone().filter(|it| Some(it) != signature.exit.as_ref());
+            }
+        }
+        released
+    }
+
     pub(crate) fn is_outage(&self) -> bool {
         self.anomaly() == Anomaly::Outage
     }
@@ -60,12 +103,7 @@ impl Symptom {
     pub(crate) fn covers(&self, other: &Self) -> bool {
         let is_named = (&self.check, &self.crash) == (&other.check, &other.crash);
         match (&self.signature, &other.signature) {
-            // Earlier releases named a crash by a word of its log. Its frames still identify it.
-            (Some(own), Some(new)) => {
-                own.covers(new)
-                    || !new.frames.is_empty()
-                        && own.covers(&Signature { name: other.crash.clone(), ..new.clone() })
-            }
+            (Some(own), Some(new)) => own.covers(new),
             (own, None) => own.is_none() && is_named,
             // A check and a message name no damage, unless that is all that the check finds.
             (None, Some(other)) => {
@@ -77,7 +115,9 @@ impl Symptom {
     }
 
     pub(crate) fn is_like(&self, other: &Self) -> bool {
-        self.covers(other) || other.covers(self)
+        self.covers(other)
+            || other.covers(self)
+            || self.signature().has_similar_lines(&other.signature())
     }
 }
 
@@ -88,6 +128,7 @@ pub(crate) struct Violation {
     pub(crate) sentence: String,
     /// When the operations of its evidence ended.
     pub(crate) times_ns: Vec<u64>,
+    pub(crate) caused_by: super::causes::Causes,
 }
 
 /// A fault without its node, its time and its length.
@@ -155,13 +196,18 @@ impl Cause {
 
     /// Whether it only interrupts nodes or links, as almost any other fault can. It leaves data,
     /// clocks, versions and members as they are.
-    fn is_interruption(&self) -> bool {
+    pub(crate) fn is_interruption(&self) -> bool {
         let changes_state = |it: &FaultType| {
             it.may_need_repair
                 || matches!(it.feature, Some(Feature::Upgrade | Feature::Membership))
                 || it.needs.iter().any(|it| matches!(it, Need::Disk | Need::Clock | Need::Members))
         };
         self.fault_types().map(changes_state).max() == Some(false)
+    }
+
+    pub(crate) fn ends_process(&self) -> bool {
+        registry::implies(&self.class, Verb::KILL.name)
+            || self.fault_types().any(FaultType::is_shutdown)
     }
 
     /// Whether it is this fault or a weaker form of it.

@@ -1,11 +1,13 @@
 //! Every distinct way in which one run has failed, so that no symptom hides another.
 
+use super::causes::Causes;
 use super::observation::Observation;
-use super::symptom::{ASSERTIONS, CRASHES, Symptom, Violation};
+use super::symptom::{ASSERTIONS, CRASHES, PANIC, Symptom, Violation};
 use checkers::signature::{self, Anomaly};
 use checkers_core::history::History;
 use checkers_core::history::model::Exit;
 use checkers_core::reason::Reason;
+use checkers_core::service::verify;
 use checkers_core::sorting::SharedSort;
 use checkers_core::verdict::{Judgement, Verdict};
 use checkers_core::watch;
@@ -42,10 +44,21 @@ impl Observation {
                 distinct.push((new, message));
             }
         }
-        let convert = |(it, crash): (signature::Violation, _)| Violation {
-            symptom: Symptom { check: it.check, crash, signature: Some(it.signature) },
-            sentence: harmless_sentence(&it.sentence),
-            times_ns: it.ops.iter().map(|op| op.complete_ns.unwrap_or(op.invoke_ns)).collect(),
+        let convert = |(it, crash): (signature::Violation, _)| {
+            let times_ns =
+                Vec::from_iter(it.ops.iter().map(|op| op.complete_ns.unwrap_or(op.invoke_ns)));
+            // A crash is not its own cause.
+            let crash_ns = times_ns.first().copied().filter(|_| it.check == CRASHES);
+            Violation {
+                caused_by: Causes::observed(
+                    history.model(),
+                    &self.case,
+                    crash_ns.unwrap_or(u64::MAX),
+                ),
+                symptom: Symptom { check: it.check, crash, signature: Some(it.signature) },
+                sentence: harmless_sentence(&it.sentence),
+                times_ns,
+            }
         };
         distinct.into_iter().map(convert).collect()
     }
@@ -68,7 +81,12 @@ impl Observation {
         let model = workloads::read_back::data_model(workload.interface)
             .filter(|_| !workload.uses_revisions());
         let reads_are_current = run_checks::CURRENT_READS.contains(&self.case.claim);
+        let checks = self.case.checks();
+        let can_show_loss = !self.case.runs_in_memory()
+            && ["durability", checkers::audit::CHECKER].iter().all(|it| checks.enforces(it));
         let with_message = |mut it: signature::Violation| {
+            // Elsewhere no experiment could decide it, unless this run has a loss to explain it.
+            it.signature.may_be_lost &= can_show_loss || self.has_lost_writes();
             let is_free_text = [ASSERTIONS, "custom"].contains(&&*it.check);
             it.signature.name = it.signature.name.map(|name| {
                 if is_free_text { mask_line(&harmless(&name)) } else { harmless(&name) }
@@ -92,17 +110,55 @@ impl Observation {
 
     /// Makes this symptom the run's violation, and says whether the run has it or a worse form.
     pub(crate) fn focus_on(&mut self, symptom: &Symptom) -> bool {
-        let is_wanted = |it: &&Violation| {
-            it.symptom.covers(symptom) || symptom.signature.is_none() && symptom.covers(&it.symptom)
-        };
+        let is_wanted = |it: &&Violation| symptom.is_repeated_by(&it.symptom);
         let Some(violation) = self.violations.iter().find(is_wanted) else { return false };
         let times =
             violation.times_ns.iter().map(|ns| ns.saturating_sub(self.main_start_ns) / 1_000_000);
         // The final reads are near no cause.
         self.evidence_ms =
             times.filter(|ms| symptom.crash.is_some() || *ms <= self.main_ms).collect();
-        self.violation = Some((violation.symptom.clone(), violation.sentence.clone()));
+        let mut found = violation.symptom.clone();
+        // What one run of a scenario has decided stays decided.
+        found.signature.iter_mut().for_each(|it| it.may_be_lost &= symptom.is_ambiguous());
+        self.violation = Some((found, violation.sentence.clone()));
         true
+    }
+
+    /// The effects that preceded the violation that is being looked at.
+    pub(crate) fn caused_by(&self) -> Option<Causes> {
+        let (symptom, _) = self.violation.as_ref()?;
+        Some(self.violations.iter().find(|it| it.symptom.covers(symptom))?.caused_by.clone())
+    }
+
+    fn has_lost_writes(&self) -> bool {
+        let mut failed =
+            self.judgements.iter().filter(|it| matches!(it.verdict, Verdict::Invalid { .. }));
+        failed.any(|it| Anomaly::of_check(&it.checker) == Anomaly::Lost)
+    }
+
+    /// Why this run could not have shown a symptom, if its check is missing or had no evidence.
+    pub(crate) fn why_unchecked(&self, symptom: &Symptom) -> Option<String> {
+        let check = symptom.check.as_str();
+        let Some(result) = self.judgements.iter().find(|it| it.checker == check) else {
+            // These have a result only if they fail.
+            return (![ASSERTIONS, PANIC].contains(&check))
+                .then(|| format!("the check `{check}` did not run"));
+        };
+        match (&result.verdict, result.why_skipped(), symptom.signature().name) {
+            (Verdict::Unknown { why }, ..) => Some(why.clone()),
+            (_, Some(why), _) => Some(format!("the check `{check}` was skipped: {why}")),
+            (.., Some(name)) if check == verify::CHECKER && !self.has_invariant(&name) => {
+                Some(format!("the invariant `{name}` did not run"))
+            }
+            _ => None,
+        }
+    }
+
+    /// By the name that a violation of it has: its command, or else its step.
+    fn has_invariant(&self, name: &str) -> bool {
+        let Some(system) = self.case.description() else { return false };
+        let commands = system.description.invariant_commands().map(|it| verify::name_of(&it));
+        commands.chain(self.evaluated_invariants.iter().cloned()).any(|it| harmless(&it) == name)
     }
 
     /// Whether nodes crashed or failed assertions, and the run went on to pass its other checks.

@@ -2,6 +2,7 @@
 
 pub(crate) mod capacity;
 pub(crate) mod confirm;
+pub(crate) mod disambiguate;
 pub mod pool;
 pub mod runner;
 pub(crate) mod scheduler;

@@ -1,4 +1,4 @@
-//! Decides whether a violation that resembles an earlier finding is a different bug.
+//! The repetitions by which an entry of an earlier release is matched with a similar violation.
 
 use super::runner::{AttemptError, Runner};
 use crate::analysis::observation::Observation;
@@ -17,13 +17,11 @@ pub(crate) enum Triage {
     Undecided,
 }
 
-/// Repeats a case without a cause of each suspected finding; the caller has a slot. If the result
-/// `decides_verdict`, the deadline does not end the repetitions.
+/// Repeats a case without a cause of each suspected finding; the caller has a slot.
 pub(crate) fn triage(
     runner: &Runner<'_>,
     (observed, symptom): (&Observation, &Symptom),
     suspects: &[Vec<Cause>],
-    decides_verdict: bool,
 ) -> Triage {
     let mut recipe = observed.recipe();
     let removed = Vec::from_iter(suspects.iter().filter_map(|causes| rarest(causes)));
@@ -41,11 +39,7 @@ pub(crate) fn triage(
     let mut result = Triage::Undecided;
     for number in 0..REPETITIONS {
         let Ok(case) = recipe.in_try(number).spec() else { break };
-        let repeated = match decides_verdict {
-            true => runner.repeat_to_the_end(&case),
-            false => runner.repeat(&case, &|| false),
-        };
-        match repeated {
+        match runner.repeat_to_the_end(&case) {
             Ok(mut observed) => {
                 if observed.focus_on(symptom) {
                     return Triage::Different(Box::new(observed));

@@ -1,6 +1,10 @@
-//! A failing case of a hunt, and the run that shows it.
+//! A finding: a signature, the least that provokes it, and a run that shows it. The journal stores
+//! this type. Its file ([`super::known`]) and its pages ([`crate::output`]) are views of it.
+
+pub use crate::analysis::symptom::PANIC;
 
 use super::rate::Rate;
+use crate::analysis::causes::Causes;
 use crate::analysis::observation::Observation;
 use crate::analysis::recipe::{Recipe, without_flags};
 use crate::analysis::symptom::{Cause, Symptom, can_trigger};
@@ -13,9 +17,6 @@ use std::cmp::Reverse;
 use std::fs;
 use std::path::{Component, Path, PathBuf};
 
-/// The check of a case in which a bundled system or the harness panicked.
-pub const PANIC: &str = "panic";
-
 /// How the subdirectory of a hunt that was set aside begins.
 pub(crate) const EARLIER: &str = "before-";
 
@@ -23,7 +24,7 @@ const EXPLAINED_FAULTS_MAX: usize = 3;
 
 const SIMILAR_RUNS_MAX: usize = 5;
 
-/// So many further cases of a crash that rarely reproduces are minimized.
+/// So many further cases of a finding that rarely reproduces are minimized.
 const RETRIES_MAX: usize = 3;
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
@@ -44,13 +45,17 @@ pub struct Finding {
     /// The name of the entry of `--known` that explains it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub known: Option<String>,
-    /// Whether its case has passed without the causes of the findings that it resembles.
+    /// Whether its case has passed without the faults of the released entries that it resembles.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub is_attributed: bool,
     pub scenario: Vec<String>,
     pub faults: usize,
     /// How often its scenario injects them, so that it fails more reliably.
     pub rounds: usize,
+    /// Nothing in the journals of earlier releases, and for a case that ran in memory.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub caused_by: Option<Causes>,
+    /// The faults of its scenario.
     pub causes: Vec<Cause>,
     /// The classes of the faults of the cases that are counted with it.
     #[serde(skip_serializing_if = "Vec::is_empty")]
@@ -136,7 +141,7 @@ impl Finding {
         (self.scenario, self.faults) =
             (Vec::from_iter(case.spec.scenario.clone()), self.causes.len());
         self.command = without_flags(self.words.clone(), ["--scenario", "--seed"]);
-        (self.is_minimized, self.rate) = (true, Rate { failed: 1, runs: 1 });
+        (self.is_minimized, self.caused_by) = (true, observed.caused_by());
         (self.symptom, self.sentence) = observed.violation.clone()?;
         self.run = observed.keep(directory);
         Some(())
@@ -207,7 +212,7 @@ impl Finding {
         self.crash_states = lines.cloned().collect();
         self.operations = observed.case.operations.as_ref().map(Vec::len);
         (self.symptom, self.sentence) = observed.violation.clone()?;
-        self.replays = observed.replays();
+        (self.replays, self.caused_by) = (observed.replays(), observed.caused_by());
         std::mem::replace(&mut self.run, observed.keep(directory))
     }
 
@@ -216,20 +221,20 @@ impl Finding {
         !self.is_minimized && self.known.is_none()
     }
 
-    /// Whether enough is known to compare it with other findings.
+    /// Whether enough is known to compare it with the entries of earlier releases.
     pub(crate) fn is_identified(&self) -> bool {
         self.symptom.has_message() || self.is_minimized || self.is_attributed
     }
 
-    /// Whether it is a crash whose scenario fails in less than a quarter of its runs.
+    /// Whether its scenario has not failed again, or for a crash in under a quarter of its runs.
     fn is_unreliable(&self) -> bool {
         self.is_minimized
             && !self.replays
-            && self.symptom.has_message()
+            && (self.symptom.has_message() || self.rate.failed == 0)
             && 4 * self.rate.failed < self.rate.runs
     }
 
-    /// Whether another case with its message may give a better scenario.
+    /// Whether another of its cases may give a better scenario.
     pub(crate) fn wants_another_case(&self) -> bool {
         self.is_unreliable() && self.retries < RETRIES_MAX
     }
@@ -237,21 +242,42 @@ impl Finding {
     /// Sorts it before the findings that it may explain, and those that reproduce worse.
     pub(crate) fn generality(&self) -> impl Ord + use<> {
         let unreliability = self.is_unreliable().then_some(Reverse(self.rate.failed));
-        (!self.is_minimized, unreliability, if self.is_minimized { self.causes.len() } else { 0 })
+        let size = self.is_minimized.then(|| (self.specificity(), self.causes.len()));
+        (!self.is_minimized, unreliability, size)
     }
 
-    /// Whether the other one has the same message, or else all the faults that this one needs.
-    pub(crate) fn may_explain(&self, other: &Self) -> bool {
+    /// It is no greater than that of any finding that this one accounts for.
+    pub(crate) fn specificity(&self) -> usize {
+        self.caused_by.as_ref().map_or(self.causes.len(), Causes::strength)
+            + self.symptom.signature.as_ref().map_or(0, |it| it.lines.len())
+    }
+
+    /// The one rule for grouping and suppressing: the other has its signature and all its causes.
+    /// In an exploration, the cause is the step.
+    pub(crate) fn accounts_for(&self, other: &Self) -> bool {
         self.symptom.covers(&other.symptom)
-            && (self.test().is_empty() || self.scenario == other.scenario)
-            && (self.symptom.has_message() || self.is_minimized)
-            && can_trigger(&self.causes, &other.symptom, &other.causes)
+            && match (&self.caused_by, &other.caused_by) {
+                _ if !other.test().is_empty() => self.scenario == other.scenario,
+                (Some(needed), Some(observed)) => observed.includes(needed),
+                // The journal of an earlier release has only faults.
+                (None, _) => can_trigger(&self.causes, &other.symptom, &other.causes),
+                (Some(_), None) => false,
+            }
     }
 
+    /// The same as a stale read and as a loss, if its evidence fits both.
+    pub(crate) fn interpretations(&self) -> Option<[Self; 2]> {
+        Some(self.symptom.interpretations()?.map(|symptom| Self { symptom, ..self.clone() }))
+    }
+
+    /// Whether the other one is only counted, because minimizing it would give nothing better.
     pub(crate) fn is_same_as(&self, other: &Self) -> bool {
+        let is_as_useful = (self.is_minimized || self.symptom.has_message())
+            && (self.rate.failed > 0 || other.rate.failed == 0)
+            && self.symptom.is_ambiguous() == other.symptom.is_ambiguous()
+            && !(self.wants_another_case() && other.is_pending());
         self.known == other.known
-            && !(self.wants_another_case() && other.is_pending())
-            && (self.known.is_some() || other.is_identified() && self.may_explain(other))
+            && (self.known.is_some() || is_as_useful && self.accounts_for(other))
     }
 
     /// Counts the cases of another finding. Only an equal message makes its runs redundant.
@@ -260,7 +286,7 @@ impl Finding {
         self.retries += other.retries + usize::from(other.is_minimized);
         for fault in other.causes.iter().chain(&other.faults_of_cases) {
             let class = Cause { event: None, ..fault.clone() };
-            if self.may_explain(other) && !self.faults_of_cases.contains(&class) {
+            if self.accounts_for(other) && !self.faults_of_cases.contains(&class) {
                 self.faults_of_cases.push(class);
             }
         }

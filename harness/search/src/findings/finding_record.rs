@@ -61,6 +61,7 @@ pub(crate) fn join_records(mut all: Vec<FindingRecord>) -> Vec<FindingRecord> {
     for record in all {
         if let Some(latest) = joined.iter_mut().find(|it| it.id == record.id) {
             latest.first = record.first.min(latest.first.clone());
+            latest.scenario.is_rate_void |= record.scenario.is_rate_void;
             latest.scenario.passes = latest.scenario.passes.max(record.scenario.passes);
         } else if joined.len() < RECORDS_MAX {
             joined.push(record);

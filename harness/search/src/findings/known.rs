@@ -1,15 +1,18 @@
-//! A finding as users commit it, and which failures it excuses once they have accepted it. Pure.
+//! A finding as users commit it, and which failures it suppresses once they have accepted it.
+
+mod released_rule;
 
 use super::finding::Finding;
 use super::rate::{PASSES_MIN, Rate};
+use crate::analysis::causes::Causes;
 use crate::analysis::observation::Observation;
-use crate::analysis::symptom::{Cause, NO_FAULT, Symptom, can_trigger};
-use checkers::signature::Signature;
-use harness_config::PartialSpec;
+use crate::analysis::symptom::{Cause, Symptom};
+use checkers::signature::{Anomaly, Signature};
 use harness_config::exit::Failure;
-use harness_config::terminal::shell;
+use harness_config::{CaseSpec, PartialSpec};
 use harness_run::executor::outcome::CaseOutcome;
-use serde::{Deserialize, Serialize};
+use serde::de::Error;
+use serde::{Deserialize, Deserializer, Serialize};
 use targets_core::events::Event;
 
 /// The hunt decides what is tested and where, and an entry only how.
@@ -32,6 +35,23 @@ const HUNT_SETTINGS: [&str; 16] = [
     "restart_crashed",
 ];
 
+/// These choose the build or its configuration, as a fix may, or affect only the output.
+const SETTINGS_THAT_KEEP_A_RATE: [&str; 10] = [
+    "target",
+    "bug",
+    "vary",
+    "seed",
+    "store",
+    "progress",
+    "json",
+    "keep_data",
+    "deny_warnings",
+    "check_budget",
+];
+
+pub(crate) const UNIDENTIFIED: &str = "its crash left no stack and no unusual log line, so it cannot \
+    be told from other crashes; to accept all of those, add `accept-unidentified = true` to its file";
+
 /// A `[[finding]]` of a file.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case")]
@@ -45,16 +65,63 @@ pub struct KnownFinding {
     /// What earlier releases had in place of a signature.
     pub(crate) message: Option<String>,
     pub(crate) signature: Option<Signature>,
+    pub(crate) caused_by: Option<Causes>,
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) any_fault: bool,
+    #[serde(default, deserialize_with = "read_date")]
+    pub(crate) until: Option<String>,
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    accept_unidentified: bool,
+    /// The faults of its scenario, which hunts avoid. Earlier releases also matched by them.
+    #[serde(default, alias = "faults")]
     pub(crate) causes: Vec<ListedCause>,
-    /// Stronger forms of its causes under which it is accepted too.
+    /// In their entries, stronger forms of those faults under which it is accepted too.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) also_under: Vec<ListedCause>,
+    /// The milder findings of the same build, which a fix of this one need not remove.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) found_with: Vec<Signature>,
     #[serde(default)]
-    pub(crate) flags: String,
+    pub(crate) flags: Flags,
     #[serde(default)]
     pub(crate) scenario: Vec<String>,
     #[serde(default)]
     pub rate: Rate,
+    /// See [`Self::fingerprint`].
+    measured_with: Option<String>,
+}
+
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(untagged, expecting = "expected a list of strings")]
+pub(crate) enum Flags {
+    Words(Vec<String>),
+    /// Earlier releases wrote a line for a shell.
+    Line(String),
+}
+
+impl Default for Flags {
+    fn default() -> Self {
+        Self::Words(Vec::new())
+    }
+}
+
+/// A date of TOML or a string, as `YYYY-MM-DD`, which sorts like the date.
+fn read_date<'de, D: Deserializer<'de>>(input: D) -> Result<Option<String>, D::Error> {
+    let Some(value) = Option::<toml::Value>::deserialize(input)? else { return Ok(None) };
+    let text = value.as_datetime().map(ToString::to_string).or(value.as_str().map(String::from));
+    let date = text.and_then(|it| it.parse::<jiff::civil::Date>().ok());
+    date.map(|it| Some(it.to_string()))
+        .ok_or_else(|| Error::custom("expected a date such as 2027-03-31"))
+}
+
+/// The flags of `new` that differ from `old`, if they can change how often a scenario fails.
+pub fn changed_settings(old: &CaseSpec, new: &CaseSpec) -> Vec<String> {
+    let [old, new] = [old, new].map(|spec| {
+        let is_relevant = |name: &str| !SETTINGS_THAT_KEEP_A_RATE.contains(&name);
+        PartialSpec::select(spec.clone(), is_relevant).complete().flags()
+    });
+    let changed = new.into_iter().filter(|flag| !old.contains(flag));
+    changed.map(|(name, values)| format!("--{name} {}", values.join(" "))).collect()
 }
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -94,6 +161,9 @@ pub(crate) struct Listed {
     pub(crate) runs: usize,
     /// The runs that were conclusive, and did not have its symptom.
     pub(crate) passes: usize,
+    /// Whether those runs cannot show a fix: they had other settings, or one did not start.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) is_rate_void: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
@@ -106,16 +176,20 @@ pub(crate) enum KnownStatus {
 
 impl Listed {
     pub(crate) fn new(entry: KnownFinding) -> Self {
-        Self { entry, runs: 0, passes: 0 }
+        Self { entry, runs: 0, passes: 0, is_rate_void: false }
+    }
+
+    pub(crate) fn passes_needed(&self) -> Option<usize> {
+        self.entry.rate.passes_needed().filter(|_| !self.is_rate_void)
     }
 
     pub(crate) fn has_passed_enough(&self) -> bool {
-        self.entry.rate.passes_needed().is_some_and(|needed| self.passes >= needed)
+        self.passes_needed().is_some_and(|needed| self.passes >= needed)
     }
 
     /// It gives up once runs that do not pass are the majority, beyond the first few.
     pub(crate) fn needs_another_run(&self) -> bool {
-        self.passes < self.entry.rate.passes_needed().unwrap_or(PASSES_MIN)
+        self.passes < self.passes_needed().unwrap_or(PASSES_MIN)
             && self.runs < 2 * self.passes + PASSES_MIN / 2
     }
 }
@@ -126,8 +200,10 @@ impl KnownFinding {
         let Symptom { check, crash, signature } = finding.symptom.clone();
         let words = if finding.scenario.is_empty() { &finding.words } else { &finding.command };
         let causes = Vec::from_iter(finding.causes.iter().map(ListedCause::of));
-        let trigger = match finding.test() {
-            [] => short_hash(&causes),
+        let lines = finding.symptom.signature().lines;
+        let trigger = match (finding.test(), &finding.caused_by) {
+            ([], Some(caused_by)) => short_hash(&(caused_by, lines)),
+            ([], None) => short_hash(&causes),
             _ => short_hash(&finding.scenario),
         };
         let mut entry = Self {
@@ -137,16 +213,26 @@ impl KnownFinding {
             target: words.get(2).cloned(),
             check,
             message: crash.filter(|_| signature.is_none()),
-            signature: signature.map(|it| Signature { may_be_lost: false, ..it }),
+            signature,
+            caused_by: finding.caused_by.clone(),
+            any_fault: false,
+            until: None,
+            accept_unidentified: false,
             causes,
             also_under: Vec::new(),
-            flags: shell::command(words.get(3..).unwrap_or_default()),
+            found_with: Vec::new(),
+            flags: Flags::Words(words.get(3..).unwrap_or_default().to_vec()),
             scenario: finding.scenario.clone(),
             rate: finding.rate,
+            measured_with: None,
         };
-        let accepted = entry.strongest_faults();
-        let stronger = finding.faults_of_cases.iter().filter(|it| it.exceeds(&accepted).is_some());
-        entry.also_under.extend(stronger.map(ListedCause::of));
+        entry.measured_with = Some(entry.fingerprint(&[]));
+        if entry.is_released() {
+            let accepted = entry.strongest_faults();
+            let stronger =
+                finding.faults_of_cases.iter().filter(|it| it.exceeds(&accepted).is_some());
+            entry.also_under.extend(stronger.map(ListedCause::of));
+        }
         entry
     }
 
@@ -168,27 +254,67 @@ impl KnownFinding {
         self.causes.iter().map(ListedCause::to_cause).collect()
     }
 
-    /// The faults whose stronger forms it does not excuse.
-    pub(crate) fn strongest_faults(&self) -> Vec<Cause> {
-        let listed = self.causes.iter().chain(&self.also_under).map(ListedCause::to_cause);
-        listed.chain(self.causes.is_empty().then(|| Cause::new(NO_FAULT, false))).collect()
+    /// Whether it has the form of earlier releases, which keeps its meaning.
+    pub(crate) fn is_released(&self) -> bool {
+        self.caused_by.is_none() && !self.any_fault
     }
 
-    /// Whether a finding has its signature, and faults that can have triggered it.
-    pub(crate) fn may_explain(&self, finding: &Finding) -> bool {
-        self.symptom().covers(&finding.symptom)
-            && (finding.test().is_empty() || self.scenario == finding.scenario)
-            && can_trigger(&self.causes(), &finding.symptom, &finding.causes)
+    /// It holds through the day of `until`, in UTC.
+    pub(crate) fn has_expired(&self) -> bool {
+        self.until
+            .as_ref()
+            .is_some_and(|it| *it < jiff::Timestamp::now().strftime("%F").to_string())
     }
 
-    /// Whether, in addition, no stronger or other fault of the finding can be its cause.
-    pub(crate) fn excuses(&self, finding: &Finding) -> bool {
-        let accepted = self.strongest_faults();
-        let is_harmless = |fault: &Cause| match finding.is_identified() {
-            true => fault.exceeds(&accepted).is_none(),
-            false => accepted.iter().any(|it| fault.is_within(it)),
-        };
-        self.may_explain(finding) && finding.causes.iter().all(is_harmless)
+    pub(crate) fn has_symptom(&self, symptom: &Symptom) -> bool {
+        let own = self.symptom();
+        own.covers(symptom) || self.caused_by.is_none() && own.covers(&symptom.in_released_form())
+    }
+
+    /// Why it suppresses nothing, if that is so.
+    pub(crate) fn why_inactive(&self) -> Option<String> {
+        let is_unidentified = !self.is_released() && self.symptom().is_unidentified_crash();
+        match &self.until {
+            Some(date) if self.has_expired() => Some(format!("it has expired, after {date}")),
+            _ if is_unidentified && !self.accept_unidentified => Some(UNIDENTIFIED.to_owned()),
+            _ => None,
+        }
+    }
+
+    /// Whether a failure is this finding, even if the entry is inactive.
+    pub(crate) fn matches(&self, failure: &Finding) -> bool {
+        match (self.any_fault, self.is_released()) {
+            (true, _) => self.has_symptom(&failure.symptom),
+            (_, true) => self.excuses_by_faults(failure),
+            _ => self.to_finding().accounts_for(failure),
+        }
+    }
+
+    pub(crate) fn excuses(&self, failure: &Finding) -> bool {
+        self.matches(failure) && self.why_inactive().is_none()
+    }
+
+    /// The part of its finding that identifies it.
+    pub(crate) fn to_finding(&self) -> Finding {
+        Finding {
+            symptom: self.symptom(),
+            caused_by: self.caused_by.clone(),
+            causes: self.causes(),
+            scenario: self.scenario.clone(),
+            ..Finding::default()
+        }
+    }
+
+    /// Identifies its flags and scenario, with the settings that a command has changed.
+    pub fn fingerprint(&self, changes: &[String]) -> String {
+        short_hash(&(&self.flags, &self.scenario, changes))
+    }
+
+    /// Whether its rate was measured with these changes of its settings, and no others.
+    pub fn has_rate_for(&self, changes: &[String]) -> bool {
+        self.measured_with
+            .as_ref()
+            .map_or(changes.is_empty(), |it| *it == self.fingerprint(changes))
     }
 
     /// Whether a run has this bug, even if an edit has moved its line or another node has shown it.
@@ -205,30 +331,52 @@ impl KnownFinding {
             Some(Finding::of_outcome(&observed.tried.outcome, "")?.symptom)
                 .filter(|it| it.signature.is_some())
         };
-        observed.symptoms().into_iter().chain(of_panic()).find(|it| own.is_like(&blur(it.clone())))
+        observed.symptoms().into_iter().chain(of_panic()).find(|it| {
+            own.is_like(&blur(it.clone()))
+                || self.caused_by.is_none() && own.is_like(&blur(it.in_released_form()))
+        })
     }
 
-    /// Whether a run of its scenario had all of its faults, and was checked to its end without it.
+    /// Whether a run of its scenario could have shown it, and has not.
     pub(crate) fn has_passed_in(&self, observed: &Observation) -> bool {
-        (observed.tried.outcome == CaseOutcome::Valid || observed.has_otherwise_passed())
-            && match observed.case.spec.crash_states {
-                Some(_) => {
-                    !observed.tried.faults.is_empty() && observed.crash_states.doubt.is_none()
-                }
-                // A case that was not minimized has random faults, which get in each other's way.
-                None if self.scenario.is_empty() || self.rate.failed == 0 => true,
-                None => {
-                    observed.steps.len() >= self.causes.len() && observed.missed_faults.is_none()
-                }
+        self.why_inconclusive(observed).is_none() && self.occurs_in(observed).is_none()
+    }
+
+    /// A run says nothing unless the faults took effect, and the check had evidence.
+    pub(crate) fn why_inconclusive(&self, observed: &Observation) -> Option<String> {
+        let has_all_faults = match observed.case.spec.crash_states {
+            Some(_) => !observed.tried.faults.is_empty() && observed.crash_states.doubt.is_none(),
+            // A case that was not minimized has random faults, which get in each other's way.
+            None if self.scenario.is_empty()
+                || self.rate.failed == 0 && !observed.case.is_exec() =>
+            {
+                true
             }
-            && self.occurs_in(observed).is_none()
+            None => observed.steps.len() >= self.causes.len() && observed.missed_faults.is_none(),
+        };
+        // A wrong read ends the faults, but the audit still finds damage.
+        let is_audited = self.symptom().anomaly().is_damage()
+            && observed.violations.iter().all(|it| it.symptom.anomaly() > Anomaly::Crash);
+        match &observed.tried.outcome {
+            CaseOutcome::Vacuous(why) | CaseOutcome::Unknown(why) => Some(why.clone()),
+            CaseOutcome::Panicked(it) => Some(format!("panicked at {}: {}", it.place, it.message)),
+            CaseOutcome::Violation(it) if !observed.has_otherwise_passed() && !is_audited => {
+                Some(format!("another finding ended the run: {}", it.sentence))
+            }
+            _ if has_all_faults => observed.why_unchecked(&self.symptom()),
+            _ => {
+                observed.missed_faults.clone().or(Some("not all of its faults took effect".into()))
+            }
+        }
     }
 
     /// The settings of a run that shows it, if it has any.
     pub fn all_settings(&self) -> Result<Option<PartialSpec>, Failure> {
         let unquoted = || Failure::Usage("`flags` has an unclosed quote".to_owned());
-        let mut flags =
-            PartialSpec::parse_with_command(&shlex::split(&self.flags).ok_or_else(unquoted)?)?;
+        let mut flags = PartialSpec::parse_with_command(&match &self.flags {
+            Flags::Words(words) => words.clone(),
+            Flags::Line(line) => shlex::split(line).ok_or_else(unquoted)?,
+        })?;
         if !self.scenario.is_empty() {
             flags.scenario = Some(Some(self.scenario.join("\n") + "\n"));
             flags.faults.get_or_insert_with(|| vec!["none".to_owned()]);
@@ -255,7 +403,7 @@ impl KnownFinding {
 impl Symptom {
     /// `lost-3fa2c1`, which is the same in every hunt of the system.
     pub(crate) fn identifier(&self, system: &str) -> String {
-        let signature = Signature { may_be_lost: false, ..self.signature() };
+        let signature = Signature { lines: Vec::new(), ..self.signature() };
         let anomaly = serde_json::json!(signature.anomaly);
         format!("{}-{}", anomaly.as_str().unwrap_or_default(), short_hash(&(system, signature)))
     }

@@ -23,7 +23,7 @@ const STEP_NAMES: [&str; 6] =
     ["assert", "audit", "delay", "killed-caller", "lost-requests", "throttle"];
 
 /// The keys of an entry, in the order in which they are written.
-const KEYS: [&str; 12] = [
+const KEYS: [&str; 15] = [
     "name",
     "title",
     "system",
@@ -31,11 +31,14 @@ const KEYS: [&str; 12] = [
     "check",
     "message",
     "signature",
+    "caused-by",
     "causes",
     "also-under",
+    "found-with",
     "flags",
     "scenario",
     "rate",
+    "measured-with",
 ];
 
 #[derive(Deserialize)]
@@ -73,15 +76,25 @@ pub fn read(
 }
 
 /// Replaces the rate of an entry, and leaves the rest of its file as it is.
-pub fn write_rate(path: &Path, position: usize, rate: Rate) -> Result<(), Failure> {
+pub fn write_rate(
+    path: &Path,
+    position: usize,
+    rate: Rate,
+    fingerprint: &str,
+) -> Result<(), Failure> {
     let FindingFile { mut text, places, .. } = FindingFile::read(path)?;
     let value = format!("{{ failed = {}, runs = {} }}", rate.failed, rate.runs);
-    let span = places.get(position).and_then(|it| Some(it.get("rate")?.span()));
-    let span = span.filter(|it| text[it.clone()].starts_with('{'));
-    text.replace_range(
-        span.ok_or_else(|| refusal(path, &format!("add this line to the entry: rate = {value}")))?,
-        &value,
-    );
+    let span_of = |key| Some(places.get(position)?.get(key)?.span());
+    let span = span_of("rate").filter(|it| text[it.clone()].starts_with('{'));
+    let span =
+        span.ok_or_else(|| refusal(path, &format!("add this line to the entry: rate = {value}")))?;
+    let line_start = text[..span.start].rfind('\n').map_or(0, |at| at + 1);
+    let of_settings = match span_of("measured-with") {
+        Some(span) => (span, format!("\"{fingerprint}\"")),
+        None => (line_start..line_start, format!("measured-with = \"{fingerprint}\"\n")),
+    };
+    let edits = BTreeMap::from([(span, value), of_settings].map(|edit| (edit.0.start, edit)));
+    edits.into_values().rev().for_each(|(span, new)| text.replace_range(span, &new));
     harness_store::write_whole(path, text.as_bytes())
 }
 
@@ -107,11 +120,14 @@ impl FindingFile {
     fn read(path: &Path) -> Result<Self, Failure> {
         let text = harness_config::text_file::read(path).map_err(|error| refusal(path, &error))?;
         // Files that were appended to each other may have several byte order marks.
-        let text = text.replace('\u{feff}', "");
+        let lines = text.split_inclusive('\n').map(|line| line.trim_start_matches('\u{feff}'));
+        let text = String::from_iter(lines);
         let malformed = |error| refusal(path, &toml_error::describe(&text, &error));
         let entries = toml::from_str::<Document<_>>(&text).map_err(malformed)?.finding;
         let places = toml::from_str::<Document<_>>(&text).map_err(malformed)?.finding;
-        Ok(Self { path: path.to_owned(), entries, text, places })
+        let file = Self { path: path.to_owned(), entries, text, places };
+        (0..file.entries.len()).try_for_each(|position| file.validate_keys(position))?;
+        Ok(file)
     }
 
     /// Refuses an entry of another system, and one that names something that does not exist.
@@ -126,15 +142,9 @@ impl FindingFile {
         if let Some(other) = entry.system.as_ref().filter(|it| *it != system) {
             return refuse("system", "", &format!("it is a finding of {other}, not of {system}"));
         }
-        if !check_names().any(|it| it == entry.check) {
-            return refuse(
-                "check",
-                "",
-                &suggest::unknown("check", &entry.check, check_names(), "tribunal list checkers"),
-            );
-        }
         let faults = || fault_names().chain(own_faults.iter().map(String::as_str));
-        for (key, causes) in [("causes", &entry.causes), ("also-under", &entry.also_under)] {
+        let key = if self.places[position].contains_key("faults") { "faults" } else { "causes" };
+        for (key, causes) in [(key, &entry.causes), ("also-under", &entry.also_under)] {
             if let Some(cause) = causes.iter().find(|it| !faults().any(|name| name == it.fault)) {
                 return refuse(
                     key,
@@ -142,6 +152,26 @@ impl FindingFile {
                     &suggest::unknown("fault", &cause.fault, faults(), "tribunal list faults"),
                 );
             }
+        }
+        Ok(())
+    }
+
+    /// Refuses what is wrong with any system.
+    fn validate_keys(&self, position: usize) -> Result<(), Failure> {
+        let entry = &self.entries[position];
+        let refuse = |key, word, why: &str| Err(self.refuse(position, key, word, why));
+        if !check_names().any(|it| it == entry.check) {
+            return refuse(
+                "check",
+                "",
+                &suggest::unknown("check", &entry.check, check_names(), "tribunal list checkers"),
+            );
+        }
+        if entry.is_released() && !self.places[position].contains_key("causes") {
+            return refuse("name", "", "missing field `caused-by`");
+        }
+        if entry.any_fault && entry.until.is_none() {
+            return refuse("any-fault", "", "`any-fault` needs a date, as in `until = 2027-03-31`");
         }
         if entry.check == CRASHES && entry.message.is_none() && entry.signature.is_none() {
             return refuse("check", "", "a crash needs its `message` or a `signature`");
@@ -171,6 +201,7 @@ fn check_names<'a>() -> impl Iterator<Item = &'a str> {
         .map(|it| it.name)
         .chain(models)
         .chain(["commands", "custom", PANIC])
+        .chain(workloads::added::all().flat_map(|it| it.workload.checkers).copied())
         .map(|it| it as &str)
 }
 
@@ -186,8 +217,10 @@ impl KnownFinding {
         let table =
             toml::Table::try_from(self).expect("an entry has only strings, numbers and tables");
         let lines = KEYS.iter().filter_map(|key| {
-            Some(match table.get(*key)? {
-                Value::Array(all) if !all.is_empty() => {
+            let value = table.get(*key)?;
+            let key = if *key == "causes" && !self.is_released() { "faults" } else { key };
+            Some(match value {
+                Value::Array(all) if !all.is_empty() && !["flags", "caused-by"].contains(&key) => {
                     format!(
                         "{key} = [\n{}]\n",
                         String::from_iter(all.iter().map(|it| format!("  {it},\n")))

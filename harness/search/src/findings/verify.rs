@@ -2,9 +2,9 @@
 
 use super::finding::Finding;
 use super::known::{KnownFinding, Listed};
-use super::rate::{PASSES_MIN, Rate};
+use super::rate::{CHANCE_MAX, PASSES_MIN, Rate};
 use crate::analysis::observation::Observation;
-use crate::analysis::symptom::Cause;
+use crate::analysis::symptom::{Cause, Symptom};
 use crate::execution::capacity::Purpose;
 use crate::execution::pool::Pool;
 use crate::execution::runner::{AttemptError, Runner};
@@ -42,11 +42,63 @@ pub struct Verification {
     pub why: String,
     /// Of the runs that either passed or had the bug.
     pub rate: Rate,
-    /// If it is fixed, the probability that an unfixed system would have passed as often.
+    #[serde(default)]
+    pub runs: RunCounts,
+    /// If it is fixed, the most that an unfixed system has as its chance to get that answer.
     pub chance: Option<f64>,
     /// The report of the run that `why` is about, or the command that repeats it.
     pub report: Option<String>,
     pub command: Option<String>,
+}
+
+/// Every run that has ended, by its result.
+#[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
+pub struct RunCounts {
+    passed: usize,
+    inconclusive: usize,
+    not_completed: usize,
+    other_failure: usize,
+    occurred: usize,
+    /// Those of `passed` that had only other findings, which were known before.
+    with_known_findings: usize,
+}
+
+impl RunCounts {
+    /// Over all runs, so that those without a result lower it.
+    pub fn rate(&self) -> Rate {
+        Rate { failed: self.occurred, runs: self.by_result().iter().map(|it| it.0).sum() }
+    }
+
+    fn add(&mut self, (result, _, observed): &Attempt) {
+        let has_failed = observed.as_ref().is_some_and(Observation::has_failed);
+        self.with_known_findings += usize::from(*result == RunResult::Passed && has_failed);
+        *match result {
+            RunResult::Passed => &mut self.passed,
+            RunResult::Inconclusive => &mut self.inconclusive,
+            RunResult::NotCompleted => &mut self.not_completed,
+            RunResult::DifferentFailure => &mut self.other_failure,
+            RunResult::Occurred => &mut self.occurred,
+        } += 1;
+    }
+
+    fn by_result(&self) -> [(usize, &'static str); 6] {
+        [
+            (self.occurred, "had the finding"),
+            (self.passed.saturating_sub(self.with_known_findings), "passed"),
+            (self.with_known_findings, "had only another known finding"),
+            (self.other_failure, "had a different failure"),
+            (self.inconclusive, "had no result"),
+            (self.not_completed, "could not be completed"),
+        ]
+    }
+}
+
+impl std::fmt::Display for RunCounts {
+    fn fmt(&self, out: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        let parts = self.by_result().into_iter().filter(|(count, _)| *count > 0);
+        let parts = Vec::from_iter(parts.map(|(count, what)| format!("{count} {what}")));
+        out.write_str(&if parts.is_empty() { "none".to_owned() } else { parts.join(", ") })
+    }
 }
 
 /// What one run says. Of several, the greatest is reported.
@@ -54,6 +106,8 @@ pub struct Verification {
 enum RunResult {
     Passed,
     Inconclusive,
+    /// It has no verdict, as when the system does not start.
+    NotCompleted,
     DifferentFailure,
     Occurred,
 }
@@ -68,9 +122,16 @@ pub struct Verifier<'a> {
     pub measured_runs: Option<usize>,
     /// Whether another scenario has the rate of the finding, so that this one needs none.
     pub is_further_case: bool,
+    /// The flags that override settings of the finding.
+    pub changes: &'a [String],
 }
 
 impl Verifier<'_> {
+    /// The runs that it takes unless the finding occurs.
+    pub fn planned_runs(&self, entry: &KnownFinding) -> usize {
+        self.measured_runs.or(entry.rate.passes_needed()).unwrap_or(PASSES_MIN)
+    }
+
     /// `progress` hears how many runs have ended, and how many are planned.
     pub fn verify(
         &self,
@@ -78,13 +139,16 @@ impl Verifier<'_> {
         draft: &CaseDraft,
         progress: &mut (dyn FnMut(usize, usize) + Send),
     ) -> Result<Verification, Failure> {
-        let (runner, mut listed, mut failed) = (self.runner, Listed::new(entry.clone()), 0);
+        let (runner, mut listed) = (self.runner, Listed::new(entry.clone()));
+        let mut counts = RunCounts::default();
         let mut worst: Attempt = (RunResult::Passed, String::new(), None);
-        let planned = self.measured_runs.or(entry.rate.passes_needed()).unwrap_or(PASSES_MIN);
+        let planned = self.planned_runs(entry);
         while !runner.is_stopped() {
             let left = match self.measured_runs {
                 Some(runs) if listed.runs < runs => runs - listed.runs,
-                None if failed == 0 && listed.needs_another_run() => planned - listed.passes,
+                None if counts.occurred == 0 && listed.needs_another_run() => {
+                    planned - listed.passes
+                }
                 _ => break,
             };
             // The first run shows whether the system starts, and whether its nodes are shared.
@@ -104,20 +168,20 @@ impl Verifier<'_> {
                 |_, attempt| {
                     listed.runs += 1;
                     listed.passes += usize::from(attempt.0 == RunResult::Passed);
-                    failed += usize::from(attempt.0 == RunResult::Occurred);
+                    counts.add(&attempt);
                     progress(listed.runs, planned);
                     if attempt.0 > worst.0 {
                         worst = attempt;
                     }
                 },
             );
-            if let (0, (RunResult::Inconclusive, why, None)) = (first, &worst) {
+            if let (0, (RunResult::NotCompleted, why, _)) = (first, &worst) {
                 return Err(Failure::SetUp(why.clone()));
             } else if listed.runs as u64 == first {
                 break;
             }
         }
-        Ok(conclude(&listed, self.is_further_case, failed, worst))
+        Ok(conclude(self, &listed, counts, worst))
     }
 
     /// Nothing if the run was stopped.
@@ -141,55 +205,57 @@ impl Verifier<'_> {
                 Some((result, harmless_sentence(&why), Some(observed)))
             }
             Err(AttemptError::Interrupted) => None,
-            Err(error) => Some((RunResult::Inconclusive, error.to_string(), None)),
+            Err(error) => Some((RunResult::NotCompleted, error.to_string(), None)),
         }
     }
 
     fn classify(&self, entry: &KnownFinding, observed: &Observation) -> (RunResult, String) {
-        let outcome = match &observed.tried.outcome {
-            CaseOutcome::Valid => observed
-                .missed_faults
-                .as_deref()
-                .unwrap_or("not all of its faults took effect")
-                .to_owned(),
-            CaseOutcome::Vacuous(why) | CaseOutcome::Unknown(why) => why.clone(),
-            CaseOutcome::Violation(it) => format!("a known finding ended the run: {}", it.sentence),
-            CaseOutcome::Panicked(it) => format!("panicked at {}: {}", it.place, it.message),
-        };
+        let doubt = entry.why_inconclusive(observed);
         if let Some(symptom) = entry.occurs_in(observed) {
             let own = observed.violations.iter().find(|it| it.symptom == symptom);
-            return (RunResult::Occurred, own.map_or(outcome, |it| it.sentence.clone()));
+            return (
+                RunResult::Occurred,
+                own.map(|it| it.sentence.clone()).or(doubt).unwrap_or_default(),
+            );
         }
         let causes = Vec::from_iter(observed.steps.iter().map(Cause::of));
         for violation in &observed.violations {
-            let other = Finding {
-                symptom: violation.symptom.clone(),
-                causes: causes.clone(),
-                ..Finding::default()
+            let is_known = |symptom: &Symptom| {
+                let (caused_by, causes) = (Some(violation.caused_by.clone()), causes.clone());
+                let other =
+                    Finding { symptom: symptom.clone(), caused_by, causes, ..Finding::default() };
+                self.known.iter().any(|it| it.excuses(&other))
+                    || entry.found_with.iter().any(|it| it.covers(&symptom.signature()))
             };
-            if !self.known.iter().any(|it| it.excuses(&other)) {
-                let title = other.symptom.signature().describe();
+            // The rate of a loss counts only proven losses, so its bound holds without this one.
+            let is_known_unless_own = |[stale, lost]: [Symptom; 2]| {
+                is_known(&stale) && (is_known(&lost) || entry.has_symptom(&lost))
+            };
+            if !is_known(&violation.symptom)
+                && !violation.symptom.interpretations().is_some_and(is_known_unless_own)
+            {
+                let title = violation.symptom.signature().describe();
                 return (RunResult::DifferentFailure, format!("{title}: {}", violation.sentence));
             }
         }
         let has_panicked = matches!(observed.tried.outcome, CaseOutcome::Panicked(_));
-        let result = match entry.has_passed_in(observed) {
-            true => RunResult::Passed,
-            false if has_panicked || observed.has_stayed_down() => RunResult::DifferentFailure,
-            false => RunResult::Inconclusive,
-        };
-        (result, outcome)
+        match doubt {
+            None => (RunResult::Passed, String::new()),
+            Some(why) if has_panicked || observed.has_stayed_down() => {
+                (RunResult::DifferentFailure, why)
+            }
+            Some(why) => (RunResult::Inconclusive, why),
+        }
     }
 }
 
 fn conclude(
+    &Verifier { is_further_case, changes, .. }: &Verifier<'_>,
     listed: &Listed,
-    is_further_case: bool,
-    failed: usize,
+    counts: RunCounts,
     (result, detail, observed): Attempt,
 ) -> Verification {
-    let Listed { entry, runs, passes } = listed;
-    let chance = entry.rate.chance_of_passing(*passes);
+    let (Listed { entry, runs, passes, .. }, failed) = (listed, counts.occurred);
     let needed = entry.rate.passes_needed().or(is_further_case.then_some(PASSES_MIN));
     let (answer, why) = match (result, needed) {
         (RunResult::Occurred, _) => {
@@ -198,22 +264,32 @@ fn conclude(
         (RunResult::DifferentFailure, _) => {
             (Answer::Undecided, format!("a different failure occurred. {detail}"))
         }
+        (RunResult::NotCompleted, _) => (
+            Answer::Undecided,
+            format!("a run could not be completed: {}", harmless_sentence(&detail)),
+        ),
+        (RunResult::Inconclusive, _) if 2 * passes < *runs => {
+            (Answer::Undecided, format!("{} of {runs} runs had no result: {detail}", runs - passes))
+        }
+        _ if entry.rate.failed > 0 && !entry.has_rate_for(changes) => {
+            let changes = if changes.is_empty() { "those in its file" } else { &changes.join(" ") };
+            let why = format!(
+                "{passes} runs passed, but its rate was measured with other settings than {changes}; on \
+                 the unfixed system, repeat this command with --measure 50"
+            );
+            (Answer::Undecided, harmless_sentence(&why))
+        }
         _ if listed.has_passed_enough() => {
-            let percent = (chance * 1e4).ceil().max(1.0) / 100.0;
-            (
-                Answer::Fixed,
-                format!(
-                    "{passes} runs passed; an unfixed system would do that with a chance of at most {percent} %"
-                ),
-            )
+            let why = format!(
+                "{passes} runs passed; an unfixed system gets this answer with a chance of at most {} %",
+                100.0 * CHANCE_MAX
+            );
+            (Answer::Fixed, why)
         }
         _ if is_further_case && *passes >= PASSES_MIN => (
             Answer::Fixed,
             format!("{passes} runs of this further case passed; it has no rate of its own"),
         ),
-        (RunResult::Inconclusive, _) if 2 * passes < *runs => {
-            (Answer::Undecided, format!("{} of {runs} runs had no result: {detail}", runs - passes))
-        }
         (_, Some(needed)) => (
             Answer::Undecided,
             format!("it was stopped after {passes} of the {needed} passing runs that it needs"),
@@ -238,7 +314,8 @@ fn conclude(
         answer,
         why,
         rate: Rate { failed, runs: failed + passes },
-        chance: (answer == Answer::Fixed && !is_further_case).then_some(chance),
+        chance: (answer == Answer::Fixed && !is_further_case).then_some(CHANCE_MAX),
+        runs: counts,
         command: observed
             .filter(|_| report.is_none())
             .map(|it| shell::command(&it.case.portable_words())),

@@ -3,7 +3,7 @@
 use super::{POLL, STORED_MAX, Search};
 use crate::analysis::observation::Observation;
 use crate::analysis::symptom::Symptom;
-use crate::execution::capacity::Purpose;
+use crate::execution::disambiguate::disambiguate;
 use crate::execution::triage::{Triage, repeat_with_weaker_faults, triage};
 use crate::findings::finding::Finding;
 use crate::findings::rate::Rate;
@@ -22,6 +22,9 @@ const SHRINK_RUNS_MAX: u64 = 400;
 /// So many findings are minimized at once, so that a stubborn one does not hold up the others.
 const SHRINKERS_MAX: usize = 3;
 
+/// A step of an exploration usually fails every time, so a few runs give its rate.
+const MEASURED_ATTEMPTS: usize = 3;
+
 impl Search<'_> {
     /// A finding for each symptom of a run. It may repeat the run, so the caller has a slot.
     pub(super) fn examine(&self, observed: &mut Observation) -> Vec<Finding> {
@@ -30,10 +33,50 @@ impl Search<'_> {
         findings
     }
 
-    /// Tests whether an earlier finding explains this one, if it resembles any.
+    /// Does the further runs that decide which finding a failure belongs to.
     pub(super) fn attribute(&self, finding: &mut Finding, observed: &Observation) {
-        let (journal, directory) = (self.journal(), &self.runner.directory);
-        if journal.entry_of(finding).is_some() || self.is_in_memory || observed.case.is_exec() {
+        if self.is_in_memory || self.journal().entry_of(finding).is_some() {
+            return;
+        } else if observed.case.is_exec() {
+            return self.measure_attempt(finding, observed);
+        }
+        let decides_verdict = {
+            let journal = self.journal();
+            !journal.known.is_empty() && journal.new_findings().next().is_none()
+        };
+        let is_undecided = self.journal().is_undecided(finding);
+        let mut decided = (!is_undecided)
+            .then(|| disambiguate(self.runner, observed, &finding.symptom, decides_verdict))
+            .flatten();
+        decided.iter_mut().for_each(|run| self.replace_run(finding, run));
+        self.match_released_entries(finding, decided.as_ref().unwrap_or(observed));
+    }
+
+    fn replace_run(&self, finding: &mut Finding, failed: &mut Observation) {
+        let directory = &self.runner.directory;
+        let original = finding.improve(&failed.recipe(), Some(failed), Rate::default(), directory);
+        finding.similar_runs.extend(original);
+    }
+
+    /// The attempt that found a bug was selected for failing, so the rate needs further runs.
+    fn measure_attempt(&self, finding: &mut Finding, observed: &Observation) {
+        let is_measured = |it: &Finding| it.rate.failed > 0 && it.symptom.covers(&finding.symptom);
+        let mut rate = Rate::default();
+        while rate.needs_more_runs(MEASURED_ATTEMPTS)
+            && (rate.failed > 0 || rate.runs < MEASURED_ATTEMPTS)
+        {
+            if self.journal().new_findings().any(is_measured) {
+                return;
+            }
+            let Ok(mut run) = self.runner.repeat(&observed.case, &|| false) else { return };
+            rate = rate + Rate { failed: run.focus_on(&finding.symptom).into(), runs: 1 };
+        }
+        finding.rate = rate;
+    }
+
+    fn match_released_entries(&self, finding: &mut Finding, observed: &Observation) {
+        let journal = self.journal();
+        if journal.entry_of(finding).is_some() {
             return;
         }
         let (suspects, entry) =
@@ -46,26 +89,14 @@ impl Search<'_> {
                 &entry.strongest_faults(),
             )
         });
-        if let Some(failed) = &mut weakened {
-            let original =
-                finding.improve(&failed.recipe(), Some(failed), Rate::default(), directory);
-            finding.similar_runs.extend(original);
-        }
+        weakened.iter_mut().for_each(|failed| self.replace_run(finding, failed));
         if suspects.is_empty() || finding.is_identified() {
             return;
         }
         let case = (weakened.as_ref().unwrap_or(observed), &finding.symptom);
-        match triage(self.runner, case, &suspects, entry.is_some()) {
+        match triage(self.runner, case, &suspects) {
             Triage::Attributed => finding.is_attributed = true,
-            Triage::Different(mut failed) => {
-                let original = finding.improve(
-                    &failed.recipe(),
-                    Some(&mut failed),
-                    Rate::default(),
-                    directory,
-                );
-                finding.similar_runs.extend(original);
-            }
+            Triage::Different(mut failed) => self.replace_run(finding, &mut failed),
             Triage::Undecided => {}
         }
     }
@@ -121,19 +152,19 @@ impl Search<'_> {
                         && running.len() < SHRINKERS_MAX
                         && running.iter().all(|(symptom, _)| !symptom.is_like(&finding.symptom))
                 };
-                let next = self
-                    .journal()
-                    .findings
-                    .iter()
-                    .filter(is_due)
-                    .min_by_key(|it| it.symptom.signature().severity())
+                let journal = self.journal();
+                let due =
+                    journal.findings.iter().filter(is_due).filter(|it| !journal.is_undecided(it));
+                let next = due
+                    .min_by_key(|it| (it.symptom.signature().severity(), it.specificity()))
                     .cloned();
+                drop(journal);
                 match next {
                     Some(finding) => {
                         begun.insert(finding.number);
                         running.push((
                             finding.symptom.clone(),
-                            scope.spawn(|| self.minimize_finding(finding)),
+                            scope.spawn(move || self.minimize_finding(&finding)),
                         ));
                     }
                     None if may_come || !running.is_empty() => std::thread::sleep(POLL),
@@ -171,23 +202,13 @@ impl Search<'_> {
         journal.release_runs(directory, &runs);
     }
 
-    fn minimize_finding(&self, mut finding: Finding) {
+    fn minimize_finding(&self, finding: &Finding) {
         let (directory, number) = (&self.runner.directory, finding.number);
-        let is_suspected =
-            !finding.is_identified() && !self.journal().suspected_causes(&finding).is_empty();
-        if is_suspected && let Some(observed) = self.read_run(&finding) {
-            let stop = || self.runner.is_stopped();
-            let Some(_slot) = self.runner.capacity.acquire(Purpose::Repetition, &stop) else {
-                return;
-            };
-            self.attribute(&mut finding, &observed);
-            self.update(number, |it| *it = Finding { cases: it.cases, ..finding.clone() });
-        }
         if self.journal().new_findings().all(|it| it.number != number) {
             return;
         }
         // A finding whose run was deleted stays as it is.
-        if !self.read_run(&finding).and_then(|it| self.shrink(number, it)).unwrap_or(true) {
+        if !self.read_run(finding).and_then(|it| self.shrink(number, it)).unwrap_or(true) {
             return;
         }
         self.update(number, |it| it.is_minimized = true);
@@ -211,7 +232,7 @@ impl Search<'_> {
         let add_if_unseen = |observed: &mut Observation, symptom: &Symptom| {
             let mut journal = self.journal();
             let is_unseen = journal.findings.iter().all(|it| !it.symptom.covers(symptom))
-                && journal.known.iter().all(|it| !it.entry.symptom().covers(symptom));
+                && journal.known.iter().all(|it| !it.entry.has_symptom(symptom));
             if is_unseen && observed.focus_on(symptom) {
                 self.add_findings(
                     &mut journal,

@@ -364,9 +364,10 @@ impl Search<'_> {
         }
         let known = self.journal().known.clone();
         let faults = Vec::from_iter(observed.steps.iter().map(Cause::of));
-        let mut outages = known.iter().filter(|it| it.entry.symptom().is_outage());
-        let may_be_known = outages.any(|it| includes_all(&faults, &it.entry.causes()));
-        let is_new = |symptom: &Symptom| known.iter().all(|it| !it.entry.symptom().covers(symptom));
+        let entries = known.iter().map(|it| &it.entry).filter(|it| !it.has_expired());
+        let mut outages = entries.filter(|it| it.symptom().is_outage());
+        let may_be_known = outages.any(|it| it.any_fault || includes_all(&faults, &it.causes()));
+        let is_new = |symptom: &Symptom| known.iter().all(|it| !it.entry.has_symptom(symptom));
         let is_found = self.journal().new_findings().any(|it| it.symptom.is_outage());
         if !self.runner.has_shared_nodes() && !is_found {
             self.announce(

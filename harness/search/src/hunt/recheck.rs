@@ -33,15 +33,20 @@ impl Search<'_> {
             return None;
         }
         self.journal().rechecked(position).runs += 1;
+        self.journal().void_rate_if(position, result.is_err());
         let Ok(observed) = result else { return Some(()) };
         let (mut observed, entry) = (self.follow_up(observed), listed.entry);
         let mut findings = Finding::all_of(&mut observed, &self.runner.directory);
         for finding in &mut findings {
-            if entry.excuses(finding) {
+            if entry.matches(finding) {
                 // An earlier hunt has minimized it, if it has a rate.
                 (finding.is_minimized, finding.rate) = (entry.rate.failed > 0, entry.rate);
+                finding.caused_by = entry.caused_by.clone().or(finding.caused_by.take());
                 (finding.scenario, finding.known) =
                     (entry.scenario.clone(), Some(entry.name.clone()));
+                if listed.is_rate_void {
+                    finding.rate = Default::default();
+                }
             }
             self.attribute(finding, &observed);
         }

@@ -1,11 +1,11 @@
-//! A finding as users see it: one for each signature, with a title, a state and a file.
+//! A finding as users see it: with an identifier, a title, a state and a file.
 
 mod step_comments;
 
 use crate::analysis::symptom::Cause;
 use crate::findings::finding::{Finding, is_set_aside};
 use crate::findings::finding_record::{Sighting, State};
-use crate::findings::known::KnownFinding;
+use crate::findings::known::{KnownFinding, UNIDENTIFIED};
 use crate::plural::count;
 use crate::state::journal::Journal;
 use harness_config::exit::Failure;
@@ -18,6 +18,9 @@ use std::path::{Path, PathBuf};
 
 /// The directory below a hunt's that has a file for each finding.
 const FINDINGS: &str = "findings";
+
+/// The signatures of other findings in one file, which bounds its size.
+const FOUND_WITH_MAX: usize = 4;
 
 const TITLED_FAULTS_MAX: usize = 3;
 pub(crate) const SHOWN_LINES_MAX: usize = 5;
@@ -33,7 +36,7 @@ pub struct Reported {
     pub(crate) finding: Finding,
     /// Sentences about earlier hunts, and about its other scenarios.
     remarks: Vec<String>,
-    /// They accept all of its cases, and the first has its best scenario.
+    /// Only the finding of an exploration has several: one for each step.
     #[serde(skip)]
     pub(crate) entries: Vec<KnownFinding>,
 }
@@ -127,30 +130,44 @@ impl Finding {
 }
 
 impl Reported {
-    /// Of findings with one signature, the best first.
+    /// Of a finding, and the cases that it accounts for.
     pub fn new(group: &[&Finding], system: &str) -> Self {
-        let (mut finding, mut remarks) = (group[0].clone(), Vec::new());
-        let mut entries = vec![KnownFinding::of(&finding, system)];
-        for other in &group[1..] {
+        let best = group
+            .iter()
+            .min_by_key(|it| (it.rate.failed == 0, it.generality()))
+            .unwrap_or(&group[0]);
+        let (mut finding, mut remarks, mut entries) =
+            (Finding::clone(best), Vec::new(), Vec::new());
+        if finding.test().is_empty() && !finding.accounts_for(group[0]) {
+            // Without effects, or with a milder form of the crash, the scenario would not fit.
+            if group[0].caused_by.is_some() && finding.symptom == group[0].symptom {
+                finding.caused_by.clone_from(&group[0].caused_by);
+                remarks.push("A similar run needed less than this scenario does.".to_owned());
+            } else {
+                finding = group[0].clone();
+            }
+        }
+        let number = finding.number;
+        for other in group.iter().filter(|it| it.number != number) {
             finding.cases += other.cases;
             finding.found_after_ms = finding.found_after_ms.min(other.found_after_ms);
-            if other.scenario.is_empty() {
-                continue;
-            }
-            finding.similar_runs.extend(other.runs().cloned());
-            let entry = KnownFinding::of(other, system);
-            if let Some(same) = entries.iter_mut().find(|it| it.name == entry.name) {
-                same.also_under.extend(entry.also_under);
-                continue;
-            } else if other.cases == 1 && entries.iter().any(|it| it.excuses(other)) {
-                continue;
-            }
+            finding
+                .faults_of_cases
+                .extend(other.causes.iter().filter(|_| finding.caused_by.is_none()).cloned());
+            finding
+                .similar_runs
+                .extend(other.runs().filter(|_| !other.scenario.is_empty()).cloned());
             if !other.test().is_empty() {
                 remarks.push(format!("It also occurs with: {}", other.scenario.concat()));
-            } else if let Some(when) = other.circumstances().filter(|_| other.rate.failed > 0) {
-                remarks.push(format!("It also occurs {when}, which may be a different bug."));
+                entries.push(KnownFinding::of(other, system));
             }
-            entries.push(entry);
+        }
+        entries.insert(0, KnownFinding::of(&finding, system));
+        if let Some(causes) = finding.caused_by.as_ref().filter(|_| finding.test().is_empty()) {
+            remarks.insert(0, format!("Causes: {}.", causes.describe()));
+        }
+        if entries[0].why_inactive().is_some() {
+            remarks.push(format!("Its file suppresses nothing by itself: {UNIDENTIFIED}."));
         }
         let (id, title) = (finding.identifier(system), finding.title());
         Self {
@@ -241,26 +258,67 @@ impl Reported {
 impl Journal {
     /// The findings that no entry of `--known` excuses, the worst first.
     pub fn reported(&self) -> Vec<Reported> {
-        self.distinct().iter().map(|group| self.report(group)).collect()
+        let mut all = Vec::new();
+        for group in self.distinct() {
+            all.push(self.report(&group, &all));
+        }
+        all
     }
 
-    pub(crate) fn report(&self, group: &[&Finding]) -> Reported {
+    /// That of its signature, unless a finding with other causes has it. Then the causes are added.
+    fn identifier_of(&self, found: &Reported, others: &[Reported]) -> String {
+        let (finding, long) = (&found.finding, &found.entries[0].name);
+        let is_related = |entry: &KnownFinding| {
+            entry.is_released()
+                || entry.matches(finding)
+                || finding.accounts_for(&entry.to_finding())
+        };
+        let records = self.earlier.iter().flatten().filter(|it| it.id.starts_with(&found.id));
+        let id = match records.clone().find(|it| is_related(&it.scenario.entry)) {
+            Some(record) => &record.id,
+            None if records.clone().any(|it| it.id == found.id) => long,
+            None => &found.id,
+        };
+        // Its file may replace that of an accepted finding only if it accounts for that one too.
+        let replaces_another = self.known.iter().map(|it| &it.entry).any(|entry| {
+            let accepted = entry.to_finding();
+            accepted.identifier("") == finding.symptom.identifier("")
+                && (entry.is_released()
+                    || !finding.test().is_empty()
+                    || !finding.accounts_for(&accepted))
+        });
+        if replaces_another || others.iter().any(|it| it.id == *id) { long } else { id }.clone()
+    }
+
+    /// `others` are the findings that are reported before it.
+    pub(crate) fn report(&self, group: &[&Finding], others: &[Reported]) -> Reported {
         let mut found =
             Reported { first_seen: self.sighting(), ..Reported::new(group, &self.subject.system) };
-        if let Some(known) =
-            self.known.iter().find(|it| it.entry.symptom().covers(&group[0].symptom))
+        found.id = self.identifier_of(&found, others);
+        let symptom = &found.finding.symptom;
+        let milder = self.findings.iter().filter(|it| it.symptom.anomaly() > symptom.anomaly());
+        for other in
+            milder.filter(|it| !it.symptom.is_ambiguous() && !it.symptom.is_unidentified_crash())
         {
-            // Its file must not replace that of the accepted finding.
-            found.id.clone_from(&found.entries[0].name);
-            let name = harmless(&known.entry.name);
-            let causes = Vec::from_iter(known.entry.causes().iter().map(Cause::describe));
-            let accepted = match causes.is_empty() {
-                true => "without faults".to_owned(),
-                false => harmless_sentence(&format!("after {}", causes.join(" and "))),
-            };
-            found.remarks.push(format!(
-                "The known finding {name} has the same symptom, but is accepted only {accepted}."
-            ));
+            let (listed, signature) = (&mut found.entries[0].found_with, other.symptom.signature());
+            if listed.len() < FOUND_WITH_MAX && !listed.contains(&signature) {
+                listed.push(signature);
+            }
+        }
+        if let Some(entry) =
+            self.known.iter().map(|it| &it.entry).find(|it| it.has_symptom(symptom))
+        {
+            let faults = Vec::from_iter(entry.causes().iter().map(Cause::describe)).join(" and ");
+            let why = entry.why_inactive().unwrap_or_else(|| match &entry.caused_by {
+                Some(causes) if found.finding.test().is_empty() => {
+                    format!("is accepted only if {}", causes.describe())
+                }
+                _ if faults.is_empty() => "is accepted only without faults".to_owned(),
+                _ => format!("is accepted only after {faults}"),
+            });
+            let remark =
+                format!("The known finding {} has the same symptom, but {why}.", entry.name);
+            found.remarks.push(harmless_sentence(&remark));
         }
         if let Some(record) = self.earlier.iter().flatten().find(|it| it.id == found.id) {
             found.state = record.fixed.as_ref().map_or(State::Ongoing, |_| State::Returned);

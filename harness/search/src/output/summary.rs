@@ -201,6 +201,10 @@ impl Journal {
             (_, KnownStatus::NoLongerOccurs) => {
                 format!("no longer occurs: its scenario passed {passes} times")
             }
+            _ if listed.is_rate_void && *runs > 0 => format!(
+                "may still exist: its scenario passed in {passes} of {runs} runs, but a run did \
+                 not start, or its rate is for other settings"
+            ),
             _ if *runs == 0 => "may still exist: this hunt did not run its scenario".to_owned(),
             _ => format!(
                 "may still exist: its scenario passed in {passes} of {runs} runs, which is too \
@@ -213,7 +217,7 @@ impl Journal {
     /// How to give an entry of an earlier release a signature.
     fn replacement(&self, listed: &Listed) -> Option<String> {
         let KnownFinding { name, signature: None, .. } = &listed.entry else { return None };
-        let seen = self.occurrence(listed).and_then(|it| KnownFinding::of(it, "").signature);
+        let seen = self.occurrence(listed).and_then(|it| it.symptom.in_released_form().signature);
         let named = Some(listed.entry.symptom().signature()).filter(|it| it.anomaly.is_damage());
         let advice = match named.or(seen).and_then(|it| toml::Value::try_from(it).ok()) {
             Some(signature) => format!("add this line to it: signature = {signature}"),
@@ -222,8 +226,7 @@ impl Journal {
         Some(harmless_sentence(&format!("known finding {name} has no signature; {advice}")))
     }
 
-    /// A sentence for each entry that needs a signature, and each earlier finding that was not
-    /// seen.
+    /// Sentences about entries that need an edit, absent findings, and ambiguous cases.
     fn remarks(&self) -> impl Iterator<Item = String> {
         let absent = self.absent_findings().map(|(record, state)| {
             let title = record.scenario.entry.title.clone().unwrap_or_default();
@@ -239,7 +242,22 @@ impl Journal {
                 record.last
             ))
         });
-        self.known.iter().filter_map(|it| self.replacement(it)).chain(absent)
+        let inactive = self.known.iter().filter_map(|Listed { entry, .. }| {
+            let why = entry.why_inactive()?;
+            Some(harmless_sentence(&format!(
+                "known finding {} suppresses nothing: {why}",
+                entry.name
+            )))
+        });
+        let undecided = Vec::from_iter(self.new_findings().filter(|it| self.is_undecided(it)));
+        let of_undecided = undecided.iter().find_map(|it| it.run.as_ref()).map(|run| {
+            let cases = count(undecided.iter().map(|it| it.cases).sum::<u64>(), "further case");
+            harmless_sentence(&format!(
+                "{cases} had either a stale read or a lost write, such as {run}"
+            ))
+        });
+        let replacements = self.known.iter().filter_map(|it| self.replacement(it));
+        inactive.chain(replacements).chain(absent).chain(of_undecided)
     }
 
     /// What has become of the entries of `--known`, and of the findings of earlier hunts.
@@ -473,7 +491,11 @@ impl Journal {
                 text.extend(lines.iter().map(|it| format!("  {}\n", harmless_sentence(it))));
             }
         }
-        if self.findings.iter().any(|it| it.is_pending() && !it.scenario.is_empty()) {
+        if self
+            .findings
+            .iter()
+            .any(|it| it.is_pending() && !it.scenario.is_empty() && !self.is_undecided(it))
+        {
             text += "  to finish minimizing, run the hunt again with --resume\n";
         }
         text
@@ -489,7 +511,7 @@ impl Journal {
         }));
         // Released programs expect every failing case of a simulated bundled system.
         let findings = match self.subject.build {
-            Some(_) => self.findings.iter().map(|it| self.report(&[it])).collect(),
+            Some(_) => self.findings.iter().map(|it| self.report(&[it], &[])).collect(),
             None => self.reported(),
         };
         let absent = Vec::from_iter(self.absent_findings().map(|(it, state)| {

@@ -19,6 +19,7 @@ mod reliability;
 mod search;
 mod stages;
 mod steps;
+mod strength;
 mod timeline;
 
 pub(crate) use search::Found;

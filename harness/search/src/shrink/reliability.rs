@@ -1,6 +1,6 @@
 //! Measures how often a minimized scenario fails, and makes a real one fail more often.
 
-use super::search::{Mode, Shrinker};
+use super::search::{Failing, Mode, Shrinker};
 use crate::analysis::recipe::Recipe;
 use crate::findings::rate::Rate;
 use checkers_core::sorting::SharedSort;
@@ -8,7 +8,7 @@ use harness_run::verdict::injected::{EVENT_WITHIN_MS_MIN, TimedStep};
 use nemesis::scenario::step::{Action, EventStep, StepKind, Target};
 use std::cmp::Reverse;
 
-/// The runs from which a rate is stated.
+/// A rate is measured in batches of so many runs.
 pub(super) const MEASURED_RUNS: usize = 10;
 /// The runs by which variants are compared. A rate of crash states has so many recordings.
 pub(super) const SCREENED_RUNS: usize = 3;
@@ -31,18 +31,35 @@ impl Shrinker<'_> {
         self.needs_more_time |= self.rate.runs == 0 && self.out_of_time()();
     }
 
-    /// The rate comes from runs that had no part in choosing the recipe.
-    fn adopt_if_likelier(&mut self, recipe: &Recipe) {
-        let count = if recipe.is_rewound() { SCREENED_RUNS } else { MEASURED_RUNS };
-        let mut recipes = vec![recipe.clone(); count];
+    /// Adds runs until enough have failed, since an uncertain rate makes each `verify` long.
+    pub(super) fn extend_measurement(&mut self) {
+        let recipe = Recipe { rounds: self.best_rounds, ..self.recipe.clone() };
+        while self.rate.failed > 0 && self.rate.needs_more_runs(batch_size(&recipe)) {
+            let (more, _) = self.measure_batch(&recipe, self.rate.runs);
+            if more.runs == 0 {
+                return;
+            }
+            self.adopt(&recipe, None, self.rate + more);
+        }
+    }
+
+    /// Runs that had no part in choosing the recipe. It has had so many of them before.
+    fn measure_batch(&mut self, recipe: &Recipe, earlier: usize) -> (Rate, Vec<(u64, Failing)>) {
+        let mut recipes = vec![recipe.clone(); batch_size(recipe)];
         // A changed program has other schedules, so verifying a fix needs the rate over seeds.
-        for (other, offset) in recipes.iter_mut().zip(1..) {
+        for (other, offset) in recipes.iter_mut().zip(earlier as u64 + 1..) {
             other.options.spec.seed =
                 recipe.is_simulated().then(|| self.best.case.seed.0.wrapping_add(offset));
         }
-        let (runs, mut failures) = self.run_recipes(&recipes, Mode::Measure);
-        let rate = Rate { failed: failures.len(), runs };
-        if runs > 0 && (self.rate.runs == 0 || rate.failed > self.rate.failed) {
+        let (runs, failures) = self.run_recipes(&recipes, Mode::Measure);
+        // Failing runs end first, so one or two of an unfinished batch would overstate the rate.
+        let is_usable = runs == recipes.len() || failures.len() >= SCREENED_RUNS;
+        (if is_usable { Rate { failed: failures.len(), runs } } else { Rate::default() }, failures)
+    }
+
+    fn adopt_if_likelier(&mut self, recipe: &Recipe) {
+        let (rate, mut failures) = self.measure_batch(recipe, 0);
+        if rate.runs > 0 && (self.rate.runs == 0 || rate.failed > self.rate.failed) {
             let shows_recipe = !recipe.is_simulated() && !recipe.is_rewound();
             self.adopt_recipe(recipe, failures.pop().filter(|_| shows_recipe).map(|it| it.1), rate);
         }
@@ -128,4 +145,8 @@ impl Shrinker<'_> {
         let variants = kinds.map(|kind| recipe.with_steps(&[TimedStep { kind, ..step.clone() }]));
         variants.filter(Recipe::is_permitted).collect()
     }
+}
+
+fn batch_size(recipe: &Recipe) -> usize {
+    if recipe.is_rewound() { SCREENED_RUNS } else { MEASURED_RUNS }
 }

@@ -12,6 +12,7 @@
 
 use super::done::{Done, done, in_order_of};
 use super::{ShrinkBudget, Standing, edit};
+use crate::analysis::causes::Causes;
 use crate::analysis::observation::Observation;
 use crate::analysis::recipe::{Identity, Recipe};
 use crate::analysis::symptom::{CRASHES, Symptom};
@@ -117,6 +118,8 @@ pub struct Shrinker<'a> {
     pub(super) listener: Listener<'a>,
     pub(super) original: Observation,
     pub(super) symptom: Symptom,
+    /// The effects in the last failing run.
+    pub(super) caused_by: Causes,
     /// The smallest failing case so far.
     pub(super) best: Found,
     /// Its faults as steps, for a run of processes.
@@ -178,6 +181,7 @@ impl<'a> Shrinker<'a> {
         let has_several = !is_in_memory && original.violations.len() > 1;
         Some(Self {
             best: Found::of(&original, check.or(has_several.then_some(&symptom.check)))?,
+            caused_by: original.caused_by().unwrap_or_default(),
             symptom,
             recipe,
             reserved_runs: 0,
@@ -241,7 +245,10 @@ impl<'a> Shrinker<'a> {
                 let is_whole_run = !is_quick && observed.case.operations.is_none();
                 for other in symptoms
                     .iter()
-                    .filter(|it| !symptom.covers(it) && (is_whole_run || it.crash.is_some()))
+                    .filter(|it| {
+                        !symptom.covers(it) && !symptom.is_repeated_by(it) && !it.is_ambiguous()
+                    })
+                    .filter(|it| is_whole_run || it.crash.is_some())
                 {
                     on_other_symptom(&mut observed, other);
                 }
@@ -306,6 +313,9 @@ impl<'a> Shrinker<'a> {
         // If a candidate has shown that a stale read was a loss, later ones have to show that too.
         if let Some((symptom, _)) = observed.as_ref().and_then(|it| it.violation.clone()) {
             self.symptom = symptom;
+        }
+        if let Some(caused_by) = observed.as_ref().and_then(Observation::caused_by) {
+            self.caused_by = caused_by;
         }
         (self.listener.improved)(recipe, observed.as_mut(), rate);
         found.into_iter().for_each(|found| self.best = found);

@@ -63,13 +63,20 @@ impl<'a> Shrinker<'a> {
             ];
         }
         let passes: Vec<Pass<'a>> = match (self.recipe.is_rewound(), case.is_simulated()) {
-            (true, _) => vec![Self::turn_into_steps, Self::measure_rate],
+            (true, _) => vec![
+                Self::turn_into_steps,
+                Self::weaken_steps,
+                Self::measure_rate,
+                Self::extend_measurement,
+            ],
             (false, true) => vec![
                 Self::keep_prefix,
                 Self::reproduce,
                 Self::remove_steps,
                 Self::simplify_steps,
+                Self::weaken_steps,
                 Self::measure_rate,
+                Self::extend_measurement,
                 Self::reduce_requests,
             ],
             (false, false) => vec![
@@ -77,8 +84,10 @@ impl<'a> Shrinker<'a> {
                 Self::remove_all_steps,
                 Self::remove_steps,
                 Self::simplify_steps,
+                Self::weaken_steps,
                 Self::measure_rate,
                 Self::make_reliable,
+                Self::extend_measurement,
             ],
         };
         vec![(1, passes)]

@@ -52,7 +52,9 @@ impl Shrinker<'_> {
         if !self.recipe.is_simulated() {
             self.reserved_runs = MEASURED_RUNS as u32;
         }
-        let (whole, steps) = (self.recipe.clone(), self.with_uninterrupted_faults());
+        let evidence_ms =
+            self.original.evidence_ms.iter().max().filter(|_| self.symptom.crash.is_none());
+        let (whole, steps) = (self.recipe.clone(), self.recipe.uninterrupted_steps(evidence_ms));
         let compact = Recipe { is_compact: true, ..whole.clone() };
         let guesses = likely_causes(&steps, &self.original.evidence_ms);
         let guesses = Vec::from_iter(guesses.iter().map(|it| compact.with_steps(it)));
@@ -69,25 +71,6 @@ impl Shrinker<'_> {
             let runs = self.passed.get(&whole.identity()).copied().unwrap_or(0);
             self.adopt(&whole, None, Rate { failed: 0, runs });
         }
-    }
-
-    /// A run stops right at its violation, which leaves a fault just long enough for those very
-    /// requests. In another run they come at other times.
-    fn with_uninterrupted_faults(&self) -> Vec<TimedStep> {
-        let mut steps = self.recipe.steps.clone();
-        let evidence_ms =
-            self.original.evidence_ms.iter().max().filter(|_| self.symptom.crash.is_none());
-        for step in steps
-            .iter_mut()
-            .filter(|it| Some(&it.start_ms) <= evidence_ms && it.healed_ms >= self.recipe.main_ms)
-        {
-            let least_ms = if self.recipe.is_simulated() { 5000 } else { 1000 };
-            if let Some(length_ms) = step.kind.length_ms().filter(|ms| *ms < least_ms) {
-                step.kind.set_length_ms(least_ms);
-                step.healed_ms += least_ms - length_ms;
-            }
-        }
-        steps
     }
 
     /// Faults make a run longer, so a bug that only needs time would be attributed to them. This

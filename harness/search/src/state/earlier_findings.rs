@@ -14,9 +14,7 @@ impl Journal {
     /// The entry of `--known` that accepts an earlier finding, and is repeated in its place.
     fn accepted_as(&self, record: &FindingRecord) -> Option<&Listed> {
         let own = &record.scenario.entry;
-        self.known
-            .iter()
-            .find(|it| (&it.entry.signature, &it.entry.causes) == (&own.signature, &own.causes))
+        self.known.iter().find(|it| it.entry.to_finding().accounts_for(&own.to_finding()))
     }
 
     /// The known findings, and the earlier ones that are not fixed, each with its position.
@@ -37,6 +35,11 @@ impl Journal {
         self.known.iter_mut().chain(earlier).nth(position).expect("entries stay during a hunt")
     }
 
+    /// Keeps the runs of the entry at this position from showing that it is fixed.
+    pub fn void_rate_if(&mut self, position: usize, is_void: bool) {
+        self.rechecked(position).is_rate_void |= is_void;
+    }
+
     pub(crate) fn has_recurred(&self, position: usize, listed: &Listed) -> bool {
         match position < self.known.len() {
             true => self.occurrence(listed).is_some(),
@@ -45,7 +48,7 @@ impl Journal {
     }
 
     fn has_symptom_of(&self, listed: &Listed) -> bool {
-        self.findings.iter().any(|it| listed.entry.symptom().covers(&it.symptom))
+        self.findings.iter().any(|it| listed.entry.has_symptom(&it.symptom))
     }
 
     /// The earlier findings that were not fixed before, and that this hunt has not seen.
@@ -71,7 +74,7 @@ impl Journal {
             {
                 record.fixed = Some(self.sighting());
             }
-            (record.scenario.runs, record.scenario.passes) = (0, 0);
+            record.scenario = Listed::new(record.scenario.entry.clone());
         }
         for mut found in self.reported() {
             let earlier =

@@ -1,8 +1,7 @@
 //! Which failing cases of a journal are the same bug, which are known, and what to avoid. Pure.
 //!
-//! A journal keeps one finding for each signature and each set of faults that triggers it. A case
-//! is attributed to one if it has its causes, and does not fail without them. A crash with a
-//! message needs no such test. Users see one finding for each signature.
+//! A journal keeps failing cases apart until they are minimized. Users see those that no other one
+//! accounts for: see [`Finding::accounts_for`].
 
 use super::journal::Journal;
 use crate::analysis::symptom::{Cause, Symptom, rarest};
@@ -37,7 +36,11 @@ impl Journal {
         new.known = self.entry_of(&new);
         let mut same = self.findings.iter().position(|it| it.is_same_as(&new));
         if same.is_none() && new.known.is_none() {
-            let is_pending = |it: &Finding| it.is_pending() && it.symptom.covers(&new.symptom);
+            let is_pending = |it: &Finding| {
+                it.is_pending()
+                    && it.accounts_for(&new)
+                    && it.symptom.is_ambiguous() == new.symptom.is_ambiguous()
+            };
             if new.is_pending()
                 && self.findings.iter().filter(|it| is_pending(it)).count() >= PENDING_MAX
             {
@@ -81,20 +84,41 @@ impl Journal {
         self.findings.iter().filter(|it| it.known.is_none())
     }
 
-    /// The new findings by signature, the worst first. Each group begins with its best scenario.
+    /// The new findings, the worst first. The first of each group accounts for the others.
     pub(crate) fn distinct(&self) -> Vec<Vec<&Finding>> {
-        let (mut findings, mut groups) =
-            (Vec::from_iter(self.new_findings()), Vec::<Vec<&Finding>>::new());
+        let mut findings = Vec::from_iter(self.new_findings().filter(|it| !self.is_undecided(it)));
         findings.shared_sort_by_key(|it| {
-            (it.symptom.signature().severity(), it.rate.failed == 0, it.generality())
+            (
+                it.symptom.signature().severity(),
+                it.specificity(),
+                it.rate.failed == 0,
+                it.generality(),
+            )
         });
+        let mut groups = Vec::<Vec<&Finding>>::new();
         for finding in findings {
-            match groups.iter_mut().find(|it| it[0].symptom.covers(&finding.symptom)) {
+            // The steps of an exploration share a finding.
+            let is_own = |first: &Finding| {
+                first.accounts_for(finding)
+                    || !first.test().is_empty() && first.symptom.covers(&finding.symptom)
+            };
+            match groups.iter_mut().find(|group| is_own(group[0])) {
                 Some(group) => group.push(finding),
                 None => groups.push(vec![finding]),
             }
         }
         groups
+    }
+
+    /// Whether a case is ambiguous, and may belong to a new finding. It is then counted with none.
+    pub(crate) fn is_undecided(&self, case: &Finding) -> bool {
+        case.interpretations().iter().flatten().any(|case| {
+            let mut decided = self.new_findings().filter(|it| !it.symptom.is_ambiguous());
+            decided.any(|it| {
+                it.accounts_for(case)
+                    || !case.symptom.anomaly().is_damage() && it.symptom.covers(&case.symptom)
+            })
+        })
     }
 
     /// Replaces the known findings, and decides again which findings are new.
@@ -112,12 +136,20 @@ impl Journal {
     /// The name of the entry that explains a finding. Its present one is preferred.
     pub(crate) fn entry_of(&self, finding: &Finding) -> Option<String> {
         let entries = self.known.iter().map(|it| &it.entry);
-        let entries = entries.filter(|it| it.excuses(finding));
+        let is_accepted = |case: &Finding| {
+            entries.clone().any(|it| it.has_symptom(&case.symptom) && it.why_inactive().is_none())
+        };
+        // Ambiguous evidence needs an entry for each anomaly that it fits.
+        let both = finding.interpretations().filter(|both| both.iter().all(is_accepted));
+        let forms = || both.iter().flatten().chain([finding]);
+        let entries = entries.filter(|entry| forms().any(|it| entry.excuses(it)));
         entries.min_by_key(|it| Some(&it.name) != finding.known.as_ref()).map(|it| it.name.clone())
     }
 
     pub(crate) fn occurrence(&self, listed: &Listed) -> Option<&Finding> {
-        self.findings.iter().find(|it| it.known.as_ref() == Some(&listed.entry.name))
+        let own = self.findings.iter().find(|it| it.known.as_ref() == Some(&listed.entry.name));
+        // The failure may be counted with another entry, or be new because this one has expired.
+        own.or_else(|| self.findings.iter().find(|it| listed.entry.matches(it)))
     }
 
     pub(crate) fn status(&self, listed: &Listed) -> KnownStatus {
@@ -128,7 +160,7 @@ impl Journal {
         }
     }
 
-    /// An entry that would excuse a finding, if its stronger and its other faults did not matter.
+    /// A released entry that would excuse a finding, but for its stronger and other faults.
     pub(crate) fn suspected_entry(&self, finding: &Finding) -> Option<KnownFinding> {
         let entries = self.known.iter().map(|it| &it.entry).filter(|it| it.may_explain(finding));
         let excess = |it: &&KnownFinding| {
@@ -141,11 +173,10 @@ impl Journal {
         entries.min_by_key(excess).cloned()
     }
 
-    /// The causes of each known or minimized finding to which a violation may be attributed.
+    /// The faults of each released entry to which a violation may be attributed.
     pub(crate) fn suspected_causes(&self, finding: &Finding) -> Vec<Vec<Cause>> {
         let entries = self.known.iter().map(|it| &it.entry).filter(|it| it.may_explain(finding));
-        let findings = self.new_findings().filter(|it| it.may_explain(finding));
-        entries.map(KnownFinding::causes).chain(findings.map(|it| it.causes.clone())).collect()
+        entries.map(KnownFinding::causes).collect()
     }
 
     /// For the case with this position, one cause of each finding, without which it should not come

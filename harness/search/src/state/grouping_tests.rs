@@ -1,6 +1,9 @@
 //! Tests of how failing cases are grouped, matched with known findings, and avoided.
 
 use super::PENDING_MAX;
+use crate::analysis::causes::Effect::{
+    self, ClockSkew, DiskError, MajorityRestart, Restart, Unreachable, UnsyncedLoss,
+};
 use crate::analysis::observation::Observation;
 use crate::analysis::symptom::{Cause, Symptom};
 use crate::findings::finding::Finding;
@@ -16,6 +19,7 @@ use harness_config::exit::Ending;
 use harness_config::shard::Shard;
 use harness_run::executor::outcome::CaseOutcome;
 
+/// As an earlier release has recorded it, with faults instead of effects.
 fn failing(check: &str, faults: &[&str]) -> Finding {
     let (check, crash) =
         check.split_once(": ").map_or((check, None), |it| (it.0, Some(it.1.to_owned())));
@@ -37,6 +41,14 @@ fn failing(check: &str, faults: &[&str]) -> Finding {
 
 fn minimized(check: &str, faults: &[&str]) -> Finding {
     Finding { is_minimized: true, rate: Rate { failed: 5, runs: 10 }, ..failing(check, faults) }
+}
+
+fn caused(check: &str, effects: &[Effect]) -> Finding {
+    Finding { caused_by: Some(effects.iter().cloned().collect()), ..minimized(check, &[]) }
+}
+
+fn pending(finding: Finding) -> Finding {
+    Finding { is_minimized: false, rate: Rate::default(), ..finding }
 }
 
 fn changed(mut finding: Finding, change: fn(&mut Signature)) -> Finding {
@@ -64,32 +76,89 @@ fn hunt(known: &[Finding]) -> Journal {
 }
 
 #[test]
-fn failing_cases_are_grouped_by_crash_message_or_by_the_faults_that_matter() {
+fn a_finding_is_a_signature_with_the_least_that_provokes_it() {
     let mut journal = hunt(&[]);
-    for faults in [&["pause-one", "power-all"][..], &["power-all"], &["power-one"]] {
-        assert!(journal.add(failing("durability", faults)).is_none());
-    }
-    assert_eq!(journal.distinct().len(), 1);
-    journal.findings[1].is_minimized = true;
-    assert!(journal.regroup().is_empty(), "the pause may be a different bug");
-    journal.findings[0].is_attributed = true;
-    assert_eq!((journal.regroup().len(), journal.findings[0].similar_runs.len()), (1, 1));
-    for (check, fault, is_new) in [
-        ("crashes: bad index", "power-all", true),
-        ("crashes: bad index", "pause-one", true),
-        ("crashes: bad index", "partition-node", false),
-        ("crashes: bad term", "pause-one", true),
-    ] {
-        assert_eq!(journal.add(failing(check, &[fault])).is_none(), is_new, "{check}");
-    }
-    (0..100).for_each(|_| drop(journal.add(failing("durability", &["kill-one"]))));
-    assert_eq!(journal.findings.len(), 4 + PENDING_MAX);
+    journal.add(caused("durability", &[MajorityRestart]));
+    let id = journal.reported().remove(0).id;
+    assert!(journal.add(pending(caused("durability", &[MajorityRestart, DiskError]))).is_some());
+    (0..100).for_each(|_| drop(journal.add(pending(caused("durability", &[Restart])))));
+    assert_eq!(journal.findings.len(), 1 + PENDING_MAX);
     assert!(journal.kept_stores().len() < 2 * PENDING_MAX);
-    assert_eq!(Vec::from_iter(journal.reported().iter().map(|it| it.finding.cases)), [103, 3, 1]);
+    journal.add(caused("durability", &[ClockSkew, DiskError]));
+    journal.add(caused("linearizable", &[Restart]));
+    let all = journal.reported();
+    assert_eq!(Vec::from_iter(all.iter().map(|it| it.finding.cases)), [102, 1, 1]);
+    assert!(all[0].id == id && all[1].id != id && all.iter().all(|it| it.entries.len() == 1));
+    assert!(
+        all[0].to_toml().contains("caused-by = [\"restart\"]") && all[0].finding.rate.failed > 0
+    );
 }
 
 #[test]
-fn a_known_finding_hides_no_other_symptom_and_no_other_cause() {
+fn an_entry_suppresses_a_failure_with_its_signature_and_all_of_its_causes() {
+    let lost = |effects| caused("durability", effects);
+    let silent = || caused("crashes: signal 11", &[]);
+    let logged = |lines: &str| {
+        let mut crash = caused("crashes: exiting", &[]);
+        crash.symptom.signature.as_mut().unwrap().lines =
+            lines.split('|').map(Into::into).collect();
+        crash
+    };
+    let any = "any-fault = true\nuntil = 2999-01-01";
+    for (accepted, more, failure, expected) in [
+        (lost(&[Restart]), "", lost(&[UnsyncedLoss, ClockSkew]), "nothing new"),
+        (lost(&[Restart]), "", lost(&[Unreachable]), "only if a node restarted"),
+        (lost(&[UnsyncedLoss]), "", lost(&[MajorityRestart]), "only if unsynced data was lost"),
+        (lost(&[Restart]), any, lost(&[]), "nothing new"),
+        (lost(&[Restart]), any, caused("linearizable", &[Restart]), "1 new finding"),
+        (lost(&[Restart]), "until = '2020-01-01'", lost(&[Restart]), "nothing: it has expired"),
+        (silent(), "", silent(), "nothing: its crash left no stack"),
+        (silent(), "accept-unidentified = true", silent(), "nothing new"),
+        (logged("stale lock|exiting"), "", logged("stale lock|noise|exiting"), "nothing new"),
+        (logged("stale lock|exiting"), "", logged("bad checksum|exiting"), "1 new finding"),
+    ] {
+        let mut journal = hunt(&[]);
+        journal.set_known(&read(&(KnownFinding::of(&accepted, "").to_toml() + more)));
+        journal.add(pending(failure));
+        let journal: Journal =
+            serde_json::from_slice(&serde_json::to_vec(&journal).unwrap()).unwrap();
+        let text = journal.results("".as_ref());
+        assert!(text.contains(expected), "{expected}: {text}");
+        assert_eq!(journal.ending() == Ending::Valid, expected == "nothing new", "{text}");
+    }
+}
+
+#[test]
+fn ambiguous_evidence_joins_no_findings_and_needs_both_to_be_accepted() {
+    let both = [caused("durability", &[Restart]), caused("linearizable", &[Unreachable])];
+    let ambiguous = changed(caused("linearizable", &[Restart]), |it| it.may_be_lost = true);
+    for accepted in [&both[..], &both[..1], &both[1..]] {
+        let mut journal = hunt(accepted);
+        journal.add(ambiguous.clone());
+        assert_eq!(journal.ending() == Ending::Valid, accepted.len() == 2);
+    }
+    let mut journal = hunt(&[]);
+    [ambiguous].into_iter().chain(both).for_each(|it| drop(journal.add(it)));
+    assert_eq!(Vec::from_iter(journal.reported().iter().map(|it| it.finding.cases)), [1, 1]);
+}
+
+proptest::proptest! {
+    #[test]
+    fn a_finding_reads_back_as_the_same_case(test in proptest::collection::vec("[ -~\n\r\t\x1bé]{1,9}", 1..4)) {
+        let mut finding = caused("effects", &[Effect::Custom(test[0].clone())]);
+        let start = ["tribunal", "exec", "tribunal.toml", "--rate", "7", "--"].map(String::from);
+        finding.command = [&start[..], &test].concat();
+        let entry = KnownFinding::of(&finding, "");
+        let file = tempfile::NamedTempFile::new().unwrap();
+        std::fs::write(&file, entry.to_toml()).unwrap();
+        let stored = known_file::read(file.path(), "", &[]).unwrap().remove(0);
+        assert!(stored.excuses(&finding) && stored.has_rate_for(&[]));
+        assert_eq!((stored.test(), stored), (test, entry));
+    }
+}
+
+#[test]
+fn a_released_entry_hides_no_other_symptom_and_no_other_fault() {
     let mut at_event = minimized("durability", &["pause"]);
     at_event.causes[0].event = Some((targets_core::events::Event::Transfer, true));
     let mut stronger_at_event = at_event.clone();
@@ -161,7 +230,7 @@ fn a_cause_is_avoided_before_minimization_ends_and_until_its_bug_seems_fixed() {
     journal.add(failing("recovery", &["kill"; 9]));
     journal.add(failing("crashes: b", &["slow-code"]));
     assert_eq!(journal.known_causes(0), ["power", "pause"].map(|it| Cause::new(it, false)));
-    for (passes, status) in [(9, KnownStatus::NotSeen), (10, KnownStatus::NoLongerOccurs)] {
+    for (passes, status) in [(22, KnownStatus::NotSeen), (23, KnownStatus::NoLongerOccurs)] {
         journal.known[0].passes = passes;
         assert_eq!((journal.status(&journal.known[0]), journal.known_causes(0).len()), (status, 1));
     }
@@ -229,15 +298,17 @@ fn a_released_entry_excuses_no_more_than_it_names_and_gets_a_replacement() {
 
 #[test]
 fn the_entries_that_a_hunt_writes_accept_each_of_its_cases() {
-    let checks = ["durability", "linearizable", "crashes: a", "crashes: signal 11"];
-    let faults = ["kill", "kill-all", "power", "restart", "pause", "delay", "flip-bit"];
+    let checks = ["durability", "linearizable", "crashes: a", "crashes: b"];
+    let effects = [Unreachable, Restart, MajorityRestart, UnsyncedLoss, DiskError, ClockSkew];
     for seed in 0..300 {
         let (mut random, mut journal) =
             (targets_core::seed::Seed(seed).stream("findings"), hunt(&[]));
         let cases = Vec::from_iter((0..8).map(|_| {
-            let causes =
-                Vec::from_iter((0..random.below(4)).map(|_| *random.pick(&faults).unwrap()));
-            random.pick(&[failing, minimized]).unwrap()(random.pick(&checks).unwrap(), &causes)
+            let causes = Vec::from_iter(
+                (0..random.below(4)).map(|_| random.pick(&effects).unwrap().clone()),
+            );
+            let case = caused(random.pick(&checks).unwrap(), &causes);
+            if random.below(2) == 0 { pending(case) } else { case }
         }));
         for case in cases.clone() {
             journal.add(case);
@@ -249,6 +320,8 @@ fn the_entries_that_a_hunt_writes_accept_each_of_its_cases() {
                 entries.iter().any(|it| it.excuses(&case)),
                 "seed {seed}: {case:?}\n{entries:?}"
             );
+            let other = Finding { symptom: failing("convergence", &[]).symptom, ..case };
+            assert!(entries.iter().all(|it| !it.excuses(&other)));
         }
     }
 }
@@ -273,8 +346,8 @@ fn a_finding_is_new_then_ongoing_then_fixed_and_may_return() {
     for (day, (passes, expected)) in (1..).zip([
         (None, "Acknowledged write lost after a power failure [new]"),
         (None, "[ongoing]"),
-        (Some(9), "[ongoing]: not seen"),
-        (Some(10), "[fixed]"),
+        (Some(22), "[ongoing]: not seen"),
+        (Some(23), "[fixed]"),
         (None, "[returned]"),
         (None, "commit c1; last seen on 1970-01-06 00:00 UTC, commit c5."),
     ]) {

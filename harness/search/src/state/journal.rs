@@ -283,6 +283,7 @@ impl Journal {
         for ours in &mut self.known {
             for theirs in other.known.iter().filter(|it| it.entry.name == ours.entry.name) {
                 (ours.runs, ours.passes) = (ours.runs + theirs.runs, ours.passes + theirs.passes);
+                ours.is_rate_void |= theirs.is_rate_void;
             }
         }
         add_counts(&mut self.reason_codes, other.reason_codes);

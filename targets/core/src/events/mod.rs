@@ -12,7 +12,7 @@ mod pattern;
 
 pub use hub::{ArmedTrigger, EventCount, EventHub, Trigger};
 pub use hub::{HeldOperation, Release};
-pub use pattern::{mask_line, mask_path};
+pub use pattern::{mask_line, mask_message, mask_path};
 
 pub use pattern::path_matches;
 use serde::{Deserialize, Serialize};

@@ -52,7 +52,7 @@ fn is_camel_case(word: &str) -> bool {
 
 /// Appends a wildcard, which swallows the punctuation between it and an earlier one.
 fn push_wildcard(masked: &mut String) {
-    let before = masked.trim_end_matches(|c: char| !c.is_ascii_alphabetic() && c != '*');
+    let before = masked.trim_end_matches(|c: char| !c.is_alphabetic() && c != '*');
     match before.ends_with('*') {
         true => masked.truncate(before.len()),
         false => masked.push('*'),
@@ -84,6 +84,15 @@ pub fn mask_path(path: &str) -> String {
 
 /// `12:03:01 n2 became leader at term 7` becomes `became leader at term`.
 pub fn mask_line(line: &str) -> String {
+    mask_text(line, true)
+}
+
+/// The same for a message that identifies a failure. It is not cut, and keeps every alphabet.
+pub fn mask_message(line: &str) -> String {
+    mask_text(line, false)
+}
+
+fn mask_text(line: &str, is_for_step: bool) -> String {
     let line = &*crate::secrets::mask_credentials(line);
     let (mut masked, mut is_in_path, mut previous) = (String::new(), false, " ");
     for token in tokens(line) {
@@ -96,16 +105,19 @@ pub fn mask_line(line: &str) -> String {
             " " => !masked.ends_with(' '),
             _ if is_word(token) => {
                 let has_digit = token.bytes().any(|byte| byte.is_ascii_digit());
-                !has_digit && !is_identifier(token) && !DATE_WORDS.contains(&token)
+                // The name of an exception may be longer than any word.
+                let is_name = !is_for_step && token.len() > WORD_CHARS_MAX;
+                !has_digit && (is_name || !is_identifier(token)) && !DATE_WORDS.contains(&token)
             }
+            _ if token.starts_with(char::is_alphabetic) => !is_for_step,
             _ => token.starts_with(|c: char| c.is_ascii_graphic()) && !"\"#;*".contains(token),
         };
-        if masked.len() + token.len() > LINE_CHARS_MAX {
+        if is_for_step && masked.len() + token.len() > LINE_CHARS_MAX {
             break;
         }
         if is_kept { masked.push_str(token) } else { push_wildcard(&mut masked) }
     }
-    masked.trim_matches(|c: char| !c.is_ascii_alphabetic()).to_owned()
+    masked.trim_matches(|c: char| !c.is_alphabetic()).to_owned()
 }
 
 /// Whether a line contains the parts of the pattern, in order.
