@@ -251,6 +251,12 @@ fn run_task(
         changes: &task.changes,
     };
     announce(estimate(&case, verifier.planned_runs(&task.entry)));
+    if flags.measure.is_none() && (1..3).contains(&task.entry.rate.failed) {
+        announce(
+            "  its rate rests on few failures; --measure 100 on the unfixed system shortens this"
+                .into(),
+        );
+    }
     let (mut progress, began) = (Progress::new(flags.progress), Instant::now());
     progress.phase("waiting for the first run", 0);
     let result = verifier.verify(&task.entry, &task.draft, &mut |runs, planned| {

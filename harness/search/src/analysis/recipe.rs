@@ -21,8 +21,8 @@ const SPARE_MS: u64 = 60_000;
 /// Each further try of a simulated run is so much later: a prime, to fall between periodic events.
 const SHIFT_MS: u64 = 37;
 
-/// What tells candidates apart: their steps, their rates and their clients.
-pub(crate) type Identity = (Vec<String>, [Option<u32>; 2], u32);
+/// What tells candidates apart: their steps, their rates, their clients and their keys.
+pub(crate) type Identity = (Vec<String>, [Option<u32>; 2], u32, (u32, u32));
 
 #[derive(Clone, Debug)]
 pub struct Recipe {
@@ -152,7 +152,7 @@ impl Recipe {
 
     pub(crate) fn identity(&self) -> Identity {
         let spec = &self.options.spec;
-        (self.lines(), [spec.rate, spec.idle_rate], spec.clients)
+        (self.lines(), [spec.rate, spec.idle_rate], spec.clients, spec.ops_per_key)
     }
 
     /// Whether the hunt allows its steps, and the ways in which they overlap.

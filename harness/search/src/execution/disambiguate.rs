@@ -5,6 +5,7 @@
 
 use super::runner::Runner;
 use crate::analysis::observation::Observation;
+use crate::analysis::recipe::Recipe;
 use crate::analysis::symptom::Symptom;
 
 /// Each repetition multiplies the keys and the share of reads by these factors.
@@ -14,12 +15,11 @@ const FACTORS: [(u32, u32); 6] = [(4, 2), (1, 8), (8, 1), (1, 1), (4, 8), (2, 2)
 /// deadline does not end the repetitions.
 pub(crate) fn disambiguate(
     runner: &Runner<'_>,
-    observed: &Observation,
+    mut recipe: Recipe,
     symptom: &Symptom,
     decides_verdict: bool,
 ) -> Option<Observation> {
     let [stale, lost] = symptom.interpretations()?;
-    let mut recipe = observed.recipe();
     recipe.steps = recipe.uninterrupted_steps(Some(&u64::MAX));
     recipe.skips_missing_events = true;
     let has_time = || !runner.is_aborted() && (decides_verdict || !runner.is_stopped());

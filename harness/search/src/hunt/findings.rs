@@ -2,6 +2,7 @@
 
 use super::{POLL, STORED_MAX, Search};
 use crate::analysis::observation::Observation;
+use crate::analysis::recipe::Recipe;
 use crate::analysis::symptom::Symptom;
 use crate::execution::disambiguate::disambiguate;
 use crate::execution::triage::{Triage, repeat_with_weaker_faults, triage};
@@ -45,8 +46,9 @@ impl Search<'_> {
             !journal.known.is_empty() && journal.new_findings().next().is_none()
         };
         let is_undecided = self.journal().is_undecided(finding);
+        let recipe = Recipe { admission: self.hunt.strategy.admission(), ..observed.recipe() };
         let mut decided = (!is_undecided)
-            .then(|| disambiguate(self.runner, observed, &finding.symptom, decides_verdict))
+            .then(|| disambiguate(self.runner, recipe, &finding.symptom, decides_verdict))
             .flatten();
         decided.iter_mut().for_each(|run| self.replace_run(finding, run));
         self.match_released_entries(finding, decided.as_ref().unwrap_or(observed));

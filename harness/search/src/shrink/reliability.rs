@@ -96,6 +96,12 @@ impl Shrinker<'_> {
         let mut variants = [vec![at_once.clone()], self.aimed_at_files(&at_once)].concat();
         // Nodes that others use get no more load than was asked for.
         if !self.runner.has_shared_nodes() {
+            if self.symptom.is_of_lost_writes() {
+                // A later write of its key hides a loss.
+                let mut sparse = at_once.clone().with_more_load();
+                sparse.options.spec.ops_per_key = (2, 4);
+                variants.insert(0, sparse);
+            }
             variants.extend([at_once, recipe.clone()].map(Recipe::with_more_load));
         }
         variants

@@ -93,11 +93,14 @@ impl Admission {
         self.profile.as_ref().is_none_or(|it| it.permits_in_turn(steps, roster))
     }
 
-    /// Minimization may use less load than the user has given, but never more.
+    /// Minimization may use less load than the user has given, but never more, or other keys.
     pub(crate) fn limit_load(&self, spec: &mut CaseSpec) {
         for rate in spec.rate.iter_mut().chain(&mut spec.idle_rate) {
             *rate = self.rate_max.unwrap_or(u32::MAX).min(*rate);
         }
         spec.clients = self.clients_max.unwrap_or(u32::MAX).min(spec.clients);
+        spec.keys = self.pinned.keys.unwrap_or(spec.keys);
+        spec.ops_per_key = self.pinned.ops_per_key.unwrap_or(spec.ops_per_key);
+        spec.mix = self.pinned.mix.unwrap_or(spec.mix);
     }
 }

@@ -141,9 +141,10 @@ impl Journal {
         };
         // Ambiguous evidence needs an entry for each anomaly that it fits.
         let both = finding.interpretations().filter(|both| both.iter().all(is_accepted));
-        let forms = || both.iter().flatten().chain([finding]);
-        let entries = entries.filter(|entry| forms().any(|it| entry.excuses(it)));
-        entries.min_by_key(|it| Some(&it.name) != finding.known.as_ref()).map(|it| it.name.clone())
+        [finding].into_iter().chain(both.iter().flatten()).find_map(|case| {
+            let names = entries.clone().filter(|it| it.excuses(case)).map(|it| &it.name);
+            names.min_by_key(|name| Some(*name) != finding.known.as_ref()).cloned()
+        })
     }
 
     pub(crate) fn occurrence(&self, listed: &Listed) -> Option<&Finding> {

@@ -136,6 +136,7 @@ fn ambiguous_evidence_joins_no_findings_and_needs_both_to_be_accepted() {
         let mut journal = hunt(accepted);
         journal.add(ambiguous.clone());
         assert_eq!(journal.ending() == Ending::Valid, accepted.len() == 2);
+        assert_eq!(journal.status(&journal.known[0]), KnownStatus::NotSeen);
     }
     let mut journal = hunt(&[]);
     [ambiguous].into_iter().chain(both).for_each(|it| drop(journal.add(it)));
