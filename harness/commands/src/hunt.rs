@@ -335,7 +335,11 @@ impl Settings {
         let refuse = |error| Failure::Usage(format!("--faults {}: {error}", values.join(",")));
         let faults = base.roster().select_faults(&values).map_err(refuse)?;
         let mut known = read_known(known, system)?;
-        known.retain(|entry| entry.test() == base.stored_spec().command);
+        // Earlier releases stored a test with its secrets masked.
+        let masked =
+            base.spec.command.iter().map(|it| targets_core::secrets::mask(it).into_owned());
+        let forms = [base.stored_spec().command, masked.collect()];
+        known.retain(|entry| forms.contains(&entry.test()));
         Ok(Self {
             given,
             base,

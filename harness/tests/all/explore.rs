@@ -180,3 +180,31 @@ fn pytest_explores_a_marked_test_and_leaves_nothing_when_it_is_killed() {
     running.kill().and_then(|()| running.wait()).unwrap();
     wait_until("every process has ended", || processes_in(system.0.path()) == 0);
 }
+
+#[test]
+fn a_secret_in_a_call_or_an_argument_runs_again_and_is_not_stored() {
+    let Some(system) = checkout() else { return };
+    let file = std::fs::read_to_string(system.0.path().join("tribunal.toml")).unwrap();
+    system.write("tribunal.toml", &(file + "[system.environment]\nTOKEN = '{env:TOKEN}'\n"));
+    let order = ORDER.replace("/orders/", "/orders/$1/");
+    system.write("test.sh", &format!("[ $1 = $TOKEN ]\n{order}"));
+    let flags = "--set vary.bug=new-key --faults lost-replies -- bash -e test.sh sesame";
+    let run = |line: &str| {
+        let mut command = Command::new(env!("CARGO_BIN_EXE_tribunal"));
+        said(
+            &command
+                .args(words(line))
+                .env("TOKEN", "sesame")
+                .current_dir(&system.0)
+                .output()
+                .unwrap(),
+        )
+    };
+    let text = run(&format!("exec --explore {QUICKLY} {flags}"));
+    assert!(text.contains("/orders/{env:TOKEN}/") && !text.contains("did not occur"), "{text}");
+    let text = run(text.split_once("verify  tribunal ").unwrap().1.lines().next().unwrap());
+    assert!(text.contains("still occurs"), "{text}");
+    let leaks =
+        Command::new("grep").args(["-rl", "sesame", "store"]).current_dir(&system.0).output();
+    assert_eq!(said(&leaks.unwrap()), "");
+}

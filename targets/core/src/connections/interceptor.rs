@@ -241,7 +241,7 @@ impl Interceptor {
         }
         let hit = |(time_ns, text): (u64, String)| Hit {
             age_us: now_ns.saturating_sub(time_ns) / 1000,
-            text,
+            text: crate::secrets::mask_quoted(&text),
         };
         let calls =
             if id == OBSERVER_ID { std::mem::take(&mut self.calls.0) } else { BTreeMap::new() };
