@@ -6,14 +6,18 @@ mod example;
 mod majority_set;
 
 use harness::{Answer, Datum, Operation, Target, Test, TestRun, Violation};
+use harness::{CustomFault, FaultContext, FaultResult, Op};
 use libtest_mimic::{Arguments, Trial};
+use std::io::Write;
 use std::path::Path;
 use std::process::{Command, ExitCode};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 fn main() -> ExitCode {
     if std::env::args().nth(1).is_some_and(|it| harness::parser().find_subcommand(it).is_some()) {
-        return example::main();
+        let is_careless = std::env::args().any(|it| it.ends_with(CARELESS));
+        return if is_careless { careless_test().main() } else { example::main() };
     }
     let trial = |name: &str, test: fn(&Path)| {
         Trial::test(name, move || {
@@ -28,6 +32,12 @@ fn main() -> ExitCode {
         }),
         trial("a_check_is_stored_reported_and_shrunk", a_check_is_stored_reported_and_shrunk),
         trial("a_check_that_panics_is_unknown", a_check_that_panics_is_unknown),
+        trial("another_checker_reverses_no_verdict", another_checker_reverses_no_verdict),
+        trial("slow::a_fault_is_undone_after_a_generator_panics", |it| {
+            let line = "run raft --nodes 1 --rate 50 --faults blackout --fault-interval 100ms \
+                        --fault-length 20s --time 60s";
+            expect(this_program(), &it.join(CARELESS), line, (70, "the blackout is undone"));
+        }),
         trial("a_test_brings_its_own_system", a_test_brings_its_own_system),
         trial("a_name_never_gets_a_second_meaning", a_name_never_gets_a_second_meaning),
         trial("a_replaced_checker_judges_its_stored_run", a_replaced_checker_judges_its_stored_run),
@@ -60,11 +70,17 @@ fn run(test: &Test, store: &Path, system: &str) -> TestRun {
 }
 
 fn the_example_finds_a_bug(store: &Path, environment: &str) {
-    let example = std::env::current_exe().expect("this program has a path");
+    let example = this_program();
     let line = format!("run raft --on {environment} --nodes 3 --time 20s --rate 200");
     expect(&example, store, &line, (0, "VALID"));
     expect(&example, store, &format!("{line} --bug no-fsync"), (1, "model invalid"));
     if environment == "sim" {
+        expect(
+            &example,
+            &store.join("all"),
+            &format!("{line} --workload all --bug no-fsync"),
+            (1, "faults blackout"),
+        );
         expect(
             &example,
             &store.join("hunt"),
@@ -140,4 +156,51 @@ fn a_replaced_checker_judges_its_stored_run(store: &Path) {
     let stored = harness::trial::simulated::keep(&case, store, "a test", false, None);
     assert_eq!(stored.expect("it is stored").sentence.verdict.word(), "unknown");
     expect(TRIBUNAL, store, "check latest", (2, "so this is the stored verdict"));
+}
+
+fn this_program() -> std::path::PathBuf {
+    std::env::current_exe().expect("this program has a path")
+}
+
+/// With a store of this name, the program is [`careless_test`].
+const CARELESS: &str = "careless";
+
+/// It has the names of the example, but another checker, and a generator that panics.
+fn careless_test() -> Test {
+    #[derive(Default)]
+    struct Announced;
+
+    impl CustomFault for Announced {
+        fn apply(&mut self, _: &mut FaultContext<'_>) -> FaultResult {
+            IS_APPLIED.store(true, Ordering::Relaxed);
+            Ok(())
+        }
+
+        fn observe(&mut self, _: &mut FaultContext<'_>) -> FaultResult<bool> {
+            Ok(true)
+        }
+
+        fn undo(&mut self, _: &mut FaultContext<'_>) -> FaultResult {
+            Ok(writeln!(std::io::stderr(), "the blackout is undone")?)
+        }
+    }
+
+    static IS_APPLIED: AtomicBool = AtomicBool::new(false);
+    let operations = |random| {
+        harness::generator::from_fn(random, |_| {
+            assert!(!IS_APPLIED.load(Ordering::Relaxed), "a typo");
+            Some(Op { f: "read", key: Some(0), value: Datum::Nil })
+        })
+    };
+    Test::new("blackouts", "register")
+        .generator(&["read"], operations)
+        .check("model", is_always_empty)
+        .fault::<Announced>("blackout", &[])
+}
+
+fn another_checker_reverses_no_verdict(store: &Path) {
+    let line = "run raft --on sim --faults none --time 3s --rate 100";
+    expect(this_program(), &store.join("first"), line, (0, "VALID"));
+    std::fs::rename(store.join("first"), store.join(CARELESS)).expect("it is stored");
+    expect(this_program(), &store.join(CARELESS), "check latest", (0, "this program say invalid"));
 }

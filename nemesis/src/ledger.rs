@@ -98,19 +98,30 @@ impl Undo {
     }
 }
 
-/// A command that undoes a fault in a container that outlives the run.
+/// The undo of a fault that may outlive the run.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct UndoCommand {
-    pub(crate) container: String,
-    pub(crate) words: Vec<String>,
+#[serde(untagged)]
+pub(crate) enum UndoCommand {
+    InContainer {
+        container: String,
+        words: Vec<String>,
+    },
+    /// The method of a custom fault, whose state has ended with its process.
+    InProcess {
+        custom_fault: String,
+    },
 }
 
 impl UndoCommand {
     fn perform(&self, mode: Mode) -> Outcome {
+        let Self::InContainer { container, words } = self else {
+            let why = "its `undo` did not finish; undo it by hand, then delete faults.jsonl";
+            return Outcome::Failed(why.to_owned());
+        };
         if mode == Mode::Check {
             return Outcome::Needed;
         }
-        match targets_docker::undo_in_container(&self.container, &self.words) {
+        match targets_docker::undo_in_container(container, words) {
             Ok(true) => Outcome::Undone,
             Ok(false) => Outcome::Gone,
             Err(why) => Outcome::Failed(why),

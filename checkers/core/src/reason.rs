@@ -103,6 +103,7 @@ reasons! {
     CredentialsRejected = "credentials-rejected": "A node rejected the credentials of the clients."
     UncaughtException = "uncaught-exception": "A node logged an exception that is no violation."
     DamagedHistory = "damaged-history": "A record that a check needs is missing or unreadable."
+    TestPanicked = "test-panicked": "A check, a model or a fault of a test in Rust panicked."
 }
 
 impl Reason {
@@ -142,6 +143,7 @@ impl Reason {
             Self::CommandFailed => {
                 "Correct the command. Its output is in the directory of the run."
             }
+            Self::TestPanicked => "Correct the test. A check reports a bug as a `Violation`.",
             Self::NoRetries => "Add `lost-replies` to `--faults`, or increase `--time`.",
             Self::WatchStalled => {
                 "Read the log of that node. If it is only slow, increase `--settle`."

@@ -54,7 +54,8 @@ pub fn take_defaults_of_program(given: &mut PartialSpec) {
         given.workload = added::default().map(|it| it.name.to_owned());
     }
     if given.faults.is_none() && given.scenario.is_none() && given.crash_states.is_none() {
-        let test = given.workload.as_deref().and_then(added::find);
+        let name = given.workload.as_deref().filter(|it| !["all", "auto"].contains(it));
+        let test = name.or(added::default().map(|it| it.name)).and_then(added::find);
         given.faults = test.map(|it| it.faults.clone()).filter(|it| !it.is_empty());
     }
 }

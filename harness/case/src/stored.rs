@@ -23,6 +23,11 @@ impl TestCase {
             .then(|| (OWN_CHECKERS, self.workload.checkers.join(", ")))
     }
 
+    /// Whether a program's own checkers have judged a stored run.
+    pub fn had_own_checkers(record: &RunRecord) -> bool {
+        record.facts.options.iter().any(|(name, _)| name == OWN_CHECKERS)
+    }
+
     /// Says which checkers of a stored run this program lacks, if any.
     pub fn missing_checkers(record: &RunRecord) -> Option<String> {
         let (_, names) = record.facts.options.iter().find(|(name, _)| name == OWN_CHECKERS)?;

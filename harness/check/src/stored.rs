@@ -32,11 +32,9 @@ pub fn load(run: &RunDir, spend: impl FnOnce(usize) -> Spend) -> Result<StoredRu
     let damage = loaded.notes.into_iter().next();
     let mut history = loaded.reading.history;
     if let Some(missing) = TestCase::missing_checkers(&record) {
-        let judgements = run.judgements().unwrap_or_default();
-        let Some(verdict) = decisive(&judgements).map(|it| it.verdict.clone()) else {
+        let Some(judged) = stored_verdict(run, &history) else {
             return Err(Failure::Usage(format!("{missing}, and the run has no stored verdict")));
         };
-        let judged = HistoryVerdict { verdict, judgements, stats: stats(&history) };
         let not_checked = Some(format!("{missing}, so this is the stored verdict"));
         return Ok(StoredRun { record, history, damage, judged, not_checked });
     }
@@ -53,5 +51,24 @@ pub fn load(run: &RunDir, spend: impl FnOnce(usize) -> Spend) -> Result<StoredRu
     }
     let (judged, _) =
         judge_recorded(case.as_ref(), &record, &history, spend(history.len()), &|| false)?;
-    Ok(StoredRun { record, history, damage, judged, not_checked: None })
+    // Closures have no identity, so only its result shows that a checker is another one.
+    let stored = TestCase::had_own_checkers(&record).then(|| stored_verdict(run, &history));
+    let word = judged.verdict.word();
+    let is_reversed = |it: &HistoryVerdict| {
+        matches!((it.verdict.word(), word), ("invalid", "valid" | "unknown") | ("valid", "invalid"))
+    };
+    let stored = stored.flatten().filter(is_reversed);
+    let not_checked = stored.is_some().then(|| {
+        format!(
+            "the checkers of this program say {word}, unlike those of the run, so this is the \
+             stored verdict"
+        )
+    });
+    Ok(StoredRun { record, history, damage, judged: stored.unwrap_or(judged), not_checked })
+}
+
+fn stored_verdict(run: &RunDir, history: &History) -> Option<HistoryVerdict> {
+    let judgements = run.judgements()?;
+    let verdict = decisive(&judgements)?.verdict.clone();
+    Some(HistoryVerdict { verdict, judgements, stats: stats(history) })
 }

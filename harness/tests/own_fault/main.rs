@@ -118,6 +118,12 @@ fn a_panic_is_healed(directory: &Path, environment: &str, unhealed_code: i32) {
         assert!(says(last, "0 links silent") && says(last, "back: n2"), "{last}");
         assert!(last["step"] == last_step && marker == last_marker, "{last} {marker}");
     }
+    if unhealed_code == 12 {
+        exiting_with(12, directory, "heal latest --check", &[]);
+    } else {
+        // Another fault takes effect, so only the panic keeps these from passing.
+        exiting_with(2, directory, "hunt raft --on sim --cases 4 --faults nap,broken-apply", &[]);
+    }
 }
 
 fn both_hunts_inject_it(directory: &Path) {

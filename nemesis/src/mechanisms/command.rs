@@ -63,7 +63,7 @@ impl ActiveFault for Command {
         };
         let lasting = runner
             .lasting_undo(&name, node)
-            .map(|(container, words)| UndoCommand { container, words });
+            .map(|(container, words)| UndoCommand::InContainer { container, words });
         let vanishes = Undo::Vanishes { with: "its node".to_owned() };
         let entry = cluster.ledger.before_command(id, &text, vanishes, lasting)?;
         self.running = Some(runner.start(&name, node, false).into());

@@ -4,7 +4,7 @@
 use super::{FaultType, Mechanism};
 use crate::cluster::{ActiveFault, Cluster, Observation, Skip, Step, Taken, Turn, action_on};
 use crate::fault::Need;
-use crate::ledger::Undo;
+use crate::ledger::{EntryId, Undo, UndoCommand};
 use crate::shape::list;
 use serde_json::{Value, json};
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -133,7 +133,8 @@ type Instance = Option<Box<dyn CustomFault>>;
 /// guard: a simulated system that panics below one of them has to become a finding.
 pub(super) struct Guarded {
     create: fn() -> Box<dyn CustomFault>,
-
+    /// Open until its own undo has succeeded.
+    entry: Option<EntryId>,
     fault: AssertUnwindSafe<Instance>,
     targets: Vec<NodeId>,
     evidence: Value,
@@ -145,10 +146,21 @@ pub(super) struct Guarded {
 #[error("it panicked: {0}")]
 struct Panicked(String);
 
+#[derive(Debug, thiserror::Error)]
+#[error("its effect was not observed")]
+struct NotObserved;
+
 impl Guarded {
     pub(super) fn new(create: fn() -> Box<dyn CustomFault>, targets: Vec<NodeId>) -> Box<Self> {
         let fault = AssertUnwindSafe(None);
-        Box::new(Self { create, fault, targets, evidence: json!({}), undo_panic: None })
+        Box::new(Self {
+            create,
+            entry: None,
+            fault,
+            targets,
+            evidence: json!({}),
+            undo_panic: None,
+        })
     }
 
     fn call<T>(
@@ -165,12 +177,15 @@ impl Guarded {
         })
     }
 
-    fn give_up(&self, cluster: &mut Cluster, id: u32, why: String) {
-        let seen = match cluster[id].outcome {
+    fn give_up(&self, cluster: &mut Cluster, id: u32, why: &(dyn std::error::Error + 'static)) {
+        let mut seen = match cluster[id].outcome {
             Some(Step::Installed) => json!({ "refuted": true, "reason": Reason::Unconfirmed }),
             _ => self.evidence.clone(),
         };
-        cluster.report_effect(id, false, why, seen);
+        if why.is::<Panicked>() {
+            seen["reason"] = json!(Reason::TestPanicked);
+        }
+        cluster.report_effect(id, false, why.to_string(), seen);
         cluster[id].turn = None;
         cluster.end_fault(id);
     }
@@ -182,12 +197,14 @@ impl ActiveFault for Guarded {
         let mut action = action_on(FaultKind::Other, &self.targets);
         action.has_unrecorded_steps = true;
         cluster.announce_step(id, &text, &action, seen);
-        cluster.write_down(id, &text, Undo::Vanishes { with: "the run's own nodes".to_owned() })?;
+        let vanishes = Undo::Vanishes { with: "the run's own nodes".to_owned() };
+        let own = UndoCommand::InProcess { custom_fault: cluster[id].name.clone() };
+        self.entry = Some(cluster.ledger.before_command(id, &text, vanishes, Some(own))?);
         cluster[id].turn = Some(Turn::Regular);
         let create = self.create;
         match self.call(cluster, id, |fault, context| fault.insert(create()).apply(context)) {
             Ok(()) => self.observe(cluster, id)?,
-            Err(error) => self.give_up(cluster, id, error.to_string()),
+            Err(error) => self.give_up(cluster, id, &*error),
         }
         Ok(())
     }
@@ -201,14 +218,14 @@ impl ActiveFault for Guarded {
                 cluster.report_effect(id, true, text, self.evidence.clone());
             }
             Ok(_) => {}
-            Err(error) => self.give_up(cluster, id, error.to_string()),
+            Err(error) => self.give_up(cluster, id, &*error),
         }
         Ok(())
     }
 
     fn undo(&mut self, cluster: &mut Cluster, id: u32) -> Result<Option<Observation>, Skip> {
         if cluster[id].outcome.is_none() {
-            self.give_up(cluster, id, "its effect was not observed".to_owned());
+            self.give_up(cluster, id, &NotObserved);
         }
         cluster[id].turn = None;
         if self.undo_panic.is_some() {
@@ -219,7 +236,11 @@ impl ActiveFault for Guarded {
             drop(fault.take());
             Ok(())
         });
-        let Err(error) = undone else { return Ok(None) };
+        let Err(error) = undone else {
+            // If this is not written, `heal` only asks for a needless check.
+            let _ = self.entry.take().map(|entry| cluster.ledger.undone(entry));
+            return Ok(None);
+        };
         self.undo_panic = error.is::<Panicked>().then(|| error.to_string());
         Ok(Some(Observation::unconfirmed(error.to_string())))
     }

@@ -227,6 +227,7 @@ fn follow<E: Environment>(
     let mut crash_logs = node_logs::CrashLogs::default();
     let mut main_start: Option<Instant> = None;
     let mut heal: Option<Heal> = None;
+    let mut is_abandoned = false;
     let (mut requests, mut last_request) = (BTreeMap::new(), 0);
     let mut blocked = [Duration::ZERO; 2];
     loop {
@@ -263,6 +264,14 @@ fn follow<E: Environment>(
             Ok(Order::ReplaceWorkers) => engine.replace_workers(),
             Ok(Order::WorkerActivity(answer)) => drop(answer.send(engine.take_worker_activity())),
             Err(mpsc::TryRecvError::Empty) => {}
+            // The driver has failed, as when a generator panics. Its faults must not outlive it.
+            Err(mpsc::TryRecvError::Disconnected)
+                if main_start.is_some() && heal.is_none() && !engine.is_healed() =>
+            {
+                if !std::mem::replace(&mut is_abandoned, true) {
+                    engine.begin_heal();
+                }
+            }
             Err(mpsc::TryRecvError::Disconnected) => return engine.into_environment(),
         }
         // After the main phase too: nodes go on having news.

@@ -106,6 +106,8 @@ impl Journal {
                 )
             } else if let Some(count) = self.reason_codes.get(&Reason::CredentialsRejected) {
                 format!("the credentials were rejected in {count} of {cases}; see the report")
+            } else if let Some(count) = self.reason_codes.get(&Reason::TestPanicked) {
+                format!("the test panicked in {count} of {cases}")
             } else if let Some(count) = self.reason_codes.get(&Reason::WatchStalled) {
                 format!("a watch stalled in {count} of {cases}; see the report")
             } else if self.incomplete.is_some()

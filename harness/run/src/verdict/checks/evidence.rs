@@ -61,6 +61,14 @@ impl Check for Evidence {
         defect
             .map(|why| Self::doubt(Reason::DamagedHistory, why))
             .or_else(|| judge_doubts(run.history))
+            .or_else(|| {
+                let mut faults = run.history.model().faults.iter();
+                let fault = faults.find(|it| it.reason == Some(Reason::TestPanicked))?;
+                Some(Self::doubt(
+                    Reason::TestPanicked,
+                    format!("the fault {}: {}", fault.name, fault.result),
+                ))
+            })
     }
 }
 

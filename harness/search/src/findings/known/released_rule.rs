@@ -1,7 +1,7 @@
 //! What the entries of earlier releases suppress. They name classes of faults instead of effects.
 
 use super::{Finding, KnownFinding, ListedCause};
-use crate::analysis::symptom::{Cause, NO_FAULT, Symptom, can_trigger};
+use crate::analysis::symptom::{Cause, NO_FAULT, can_trigger};
 
 impl KnownFinding {
     /// The faults whose stronger forms it does not excuse.
