@@ -111,7 +111,7 @@ impl Signature {
         let exit = |it: &Self| it.exit.as_deref().map(Exit::parse);
         (self.anomaly, &self.role, &self.frames) == (other.anomaly, &other.role, &other.frames)
             && exit(self) == exit(other)
-            && (self.name == other.name || !self.lines.is_empty())
+            && self.name == other.name
     }
 
     /// Sorts the worst first.

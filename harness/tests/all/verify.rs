@@ -124,6 +124,11 @@ fn a_finding_is_not_fixed_if_a_further_case_fails_or_a_fault_has_no_effect() {
         (entry("", fault, 10) + &entry("--bug stale-read", fault, 0), 1, "overall: still occurs"),
         (entry("", fault, 10).replace("linearizable", "verify"), 2, "`verify` did not run"),
         (entry("", fault, 10) + "measured-with = 'other'", 2, "measured with other settings"),
+        (
+            entry("--check crashes=false", fault, 10).replace("linearizable", "crashes"),
+            2,
+            "turned off",
+        ),
         (entry("", impossible, 10), 2, "runs had no result"),
     ] {
         fs::write(directory.path().join("a.toml"), text).unwrap();

@@ -144,7 +144,8 @@ fn mask(line: &str) -> String {
 
 /// The message of a report, without what differs between occurrences of one bug.
 pub(crate) fn name_of(report: &CrashReport) -> String {
-    Vec::from_iter(report.message.iter().map(|it| mask(it)).filter(|it| !it.is_empty())).join(": ")
+    Vec::from_iter(report.message.iter().map(|it| message_of(it)).filter(|it| !it.is_empty()))
+        .join(": ")
 }
 
 /// The line of an excerpt that says why a program ends, and its masked message. It is the title

@@ -118,7 +118,9 @@ fn site_of(
         frames: frames.map(|it| harness_config::terminal::screen::harmless(it)).collect(),
         ..Signature::default()
     };
-    if let Some(exit) = exit.filter(|_| signature.frames.is_empty()) {
+    // The handler of a fatal signal may end with a dump that differs each time, as Redis's does.
+    if let Some(exit) = exit.filter(|it| signature.frames.is_empty() && !it.exit.is_program_error())
+    {
         let span_ns = final_span_ns(history, exit);
         // The tail of a log may be old. An error in it counts anyway, as a shutdown may be slow.
         let is_wanted = |it: &(&str, Option<usize>)| match it.1.and_then(|at| log.time_ns(at)) {

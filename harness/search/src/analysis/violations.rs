@@ -139,6 +139,9 @@ impl Observation {
     /// Why this run could not have shown a symptom, if its check is missing or had no evidence.
     pub(crate) fn why_unchecked(&self, symptom: &Symptom) -> Option<String> {
         let check = symptom.check.as_str();
+        if !self.case.checks().enforces(check) {
+            return Some(format!("the check `{check}` is turned off"));
+        }
         let Some(result) = self.judgements.iter().find(|it| it.checker == check) else {
             // These have a result only if they fail.
             return (![ASSERTIONS, PANIC].contains(&check))

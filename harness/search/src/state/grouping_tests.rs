@@ -115,6 +115,12 @@ fn an_entry_suppresses_a_failure_with_its_signature_and_all_of_its_causes() {
         (silent(), "", silent(), "nothing: its crash left no stack"),
         (silent(), "accept-unidentified = true", silent(), "nothing new"),
         (logged("stale lock|exiting"), "", logged("stale lock|noise|exiting"), "nothing new"),
+        (
+            logged("exiting"),
+            "",
+            changed(logged("exiting|fatal"), |it| it.name = Some("fatal".into())),
+            "1 new finding",
+        ),
         (logged("stale lock|exiting"), "", logged("bad checksum|exiting"), "1 new finding"),
     ] {
         let mut journal = hunt(&[]);
