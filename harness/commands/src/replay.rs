@@ -5,6 +5,7 @@
 //! the machine.
 
 use checkers_core::history::notes::is_same_fault_step;
+use checkers_core::service::Record as _;
 use harness_case::TestCase;
 use harness_case::backends::Selection;
 use harness_case::cli::ReplayArgs;
@@ -18,6 +19,7 @@ use harness_config::terminal::screen::{self, say};
 use harness_run::runner::interrupt::Interrupts;
 use harness_run::trial;
 use harness_run::trial::simulated::{Halt, StoredTrial, keep_until};
+use harness_run::verdict::records::EvidenceComplete;
 use harness_search::strategies::swarm;
 use harness_store::{RunDir, RunRecord};
 use std::fs;
@@ -232,7 +234,8 @@ fn same_again(
 }
 
 fn is_closing_record(line: &[u8]) -> bool {
-    str::from_utf8(line).is_ok_and(|it| it.contains(r#""f":"evidence-complete""#))
+    let field = format!(r#""f":"{}""#, EvidenceComplete::NAME);
+    str::from_utf8(line).is_ok_and(|it| it.contains(&field))
 }
 
 fn is_end_of_run(line: &[u8]) -> bool {

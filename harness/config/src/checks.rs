@@ -25,6 +25,8 @@ audit=false
     send no requests that only collect evidence, such as the baseline
 first-start=false
     leave out the crash states before the first response
+child-exits=false
+    accept that the kernel has not reported how a child process ended
 ignore-panic=REGEX
     accept a logged panic or uncaught exception that matches
 log-pattern=REGEX
@@ -37,10 +39,11 @@ pub const FACT: &str = "checks";
 const NAMES: [&str; 7] =
     ["durability", "convergence", "crashes", "integrity", "progress", "recovery", "audit"];
 
-const OTHER_KEYS: [&str; 8] = [
+const OTHER_KEYS: [&str; 9] = [
     "all",
     MAJORITY,
     FIRST_START,
+    CHILD_EXITS,
     "duplicates-within",
     "converge-within",
     "recover-within",
@@ -50,6 +53,9 @@ const OTHER_KEYS: [&str; 8] = [
 
 /// Whether a system has to recover from a crash during its first start.
 pub const FIRST_START: &str = "first-start";
+
+/// Whether a run is `unknown` if the exit status of a child process was lost.
+pub const CHILD_EXITS: &str = "child-exits";
 
 /// A claim that few systems make, so `all` does not enable it.
 const MAJORITY: &str = checkers::majority::CHECKER;
@@ -99,7 +105,7 @@ impl FromStr for CheckSetting {
             ("recover-within", value) => duration(value).map(Self::RecoverWithin),
             (LOG_PATTERN, value) => compile(value).map(|_| Self::LogPattern(value.to_owned())),
             (IGNORE_PANIC, value) => compile(value).map(|_| Self::IgnorePanic(value.to_owned())),
-            (key, _) if !["all", MAJORITY, FIRST_START].contains(&key) && !NAMES.contains(&key) => {
+            (key, _) if !OTHER_KEYS.contains(&key) && !NAMES.contains(&key) => {
                 let known = NAMES.into_iter().chain(OTHER_KEYS);
                 Err(suggest::unknown("key", key, known, "tribunal run --help"))
             }
@@ -206,7 +212,7 @@ impl Checks {
                 let is_meant = |name: &&str| {
                     key == "all" || key == *name || (key, *name) == ("progress", "recovery")
                 };
-                for name in NAMES.into_iter().chain([FIRST_START]).filter(is_meant) {
+                for name in NAMES.into_iter().chain([FIRST_START, CHILD_EXITS]).filter(is_meant) {
                     self.relaxed.retain(|relaxed| *relaxed != name);
                     self.relaxed.extend((!is_on).then_some(name));
                 }

@@ -282,6 +282,7 @@ impl Types {
             ("audit", switch, "If false, no requests are sent only to collect evidence"),
             ("majority", switch, "If true, a connected majority of the nodes has to serve"),
             ("first-start", switch, "If false, crash states leave out the first start"),
+            ("child-exits", switch, "If false, a lost exit status of a child is accepted"),
             ("duplicates-within", text, "How long a complete listing of effects is watched"),
             ("converge-within", text, "How long nodes may lag after the faults are healed"),
             ("recover-within", text, "The longest allowed outage while no fault is active"),

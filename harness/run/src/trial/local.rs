@@ -227,6 +227,7 @@ pub(super) fn take_place(
     drop(environment);
     code_coverage::report(run, &mut warnings);
     late_notes::append_from_logs(search, &children, run, &mut recorded);
+    late_notes::append_lost_child_exit(case, &children, run, &mut recorded);
     warnings.note(Reason::EnvironmentLimit, super::warnings::unknown_child_exits(&children));
     if let Some(doubts) = probes.map(|probes| probes.doubts(&recorded.history)) {
         // A test often heals before a probe can time out, and has seen the effect itself.

@@ -29,6 +29,8 @@ const MATCHES_MAX: usize = 3;
 /// So many failures of a node and a kind are recorded: the first half, and the last.
 const FAILURES_MAX: usize = 32;
 
+const TOP_LEVEL_ERRORS_MAX: usize = 4096;
+
 /// A burst of equal failures, as under a disk fault, must not crowd out the others.
 const REPEATED_AFTER: Duration = Duration::from_secs(1);
 
@@ -51,6 +53,8 @@ pub(crate) struct NodeOutput {
     /// The reports of fatal errors that no exit has been matched with, counted by their second and
     /// by whether they are ignored.
     fatal_reports: BTreeMap<(Option<i64>, bool), usize>,
+    /// The times of Python's other tracebacks that may have ended a process. Each explains an exit.
+    top_level_errors: Vec<Option<Timestamp>>,
     /// Whether output is missing that a pattern of the user's might have matched.
     pub(crate) has_gap: bool,
     pub(crate) matches: Vec<String>,
@@ -127,11 +131,21 @@ impl NodeOutput {
                 self.add_failure(Some(([Timestamp::from_microsecond(*unix_us).ok(); 2], report)));
             }
             // Python prints an assertion that ends its main thread like one that was handled.
-            Exit::Code(1) | Exit::Unknown if program.starts_with("python") => {
-                for (time, report) in self.failures.get_mut(&None).into_iter().flatten() {
-                    if report.is_top_level && is_near(time.map(Timestamp::as_microsecond)) {
-                        report.kind = Some(FailureKind::Assertion);
-                    }
+            Exit::Code(1) if program.starts_with("python") => {
+                let distance = |time: &Option<Timestamp>| {
+                    time.map_or(0, |it| it.as_microsecond().abs_diff(*unix_us))
+                };
+                let errors = self.top_level_errors.iter().map(distance).zip(0..);
+                let error = errors.min().filter(|it| it.0 <= CHILD_EXIT_WITHIN_US);
+                let assertions = self.failures.get_mut(&None).into_iter().flatten();
+                let assertion = assertions
+                    .filter(|(_, it)| it.is_top_level)
+                    .min_by_key(|(time, _)| distance(time))
+                    .filter(|it| distance(&it.0) <= error.map_or(CHILD_EXIT_WITHIN_US, |it| it.0));
+                if let Some((_, report)) = assertion {
+                    report.kind = Some(FailureKind::Assertion);
+                } else if let Some((_, position)) = error {
+                    self.top_level_errors.swap_remove(position);
                 }
             }
             _ => {}
@@ -167,11 +181,11 @@ impl NodeOutput {
     }
 
     fn add_failure(&mut self, report: Option<Located<Option<Timestamp>>>) {
-        let Some(([_, time], report)) =
-            report.filter(|(_, it)| it.kind.is_some() || it.is_assertion)
-        else {
-            return;
-        };
+        let Some(([_, time], report)) = report else { return };
+        if report.kind.is_none() && !report.is_assertion {
+            let has_room = self.top_level_errors.len() < TOP_LEVEL_ERRORS_MAX;
+            return self.top_level_errors.extend((report.is_top_level && has_room).then_some(time));
+        }
         let (failures, lines) = (self.failures.entry(report.kind).or_default(), &report.lines);
         let is_ignored = lines
             .iter()
@@ -265,5 +279,23 @@ mod tests {
             [&found[0].1.lines[0], &found[FAILURES_MAX - 1].1.lines[0]],
             ["panic: 1", "panic: 998"]
         );
+    }
+
+    #[test]
+    fn the_exit_of_a_python_child_belongs_to_the_nearest_traceback() {
+        let traceback = |second, error| {
+            let lines = ["Traceback (most recent call last):", "  File \"a\", line 1, in <module>"];
+            let stamp = |line| format!("1970-01-01T00:00:0{second}.000Z {line}\n");
+            String::from_iter(lines.into_iter().chain([error]).map(stamp))
+        };
+        let log = traceback(1, "AssertionError") + &traceback(2, "KeyError");
+        for (seconds, is_fatal) in [(&[1][..], true), (&[2], false), (&[2, 2], true)] {
+            let mut found = search("all=true", &log);
+            for unix_us in seconds.iter().map(|it| it * 1_000_000) {
+                let program = "python3".to_owned();
+                found.add_child_exit(&ChildExit { program, exit: Exit::Code(1), unix_us });
+            }
+            assert_eq!(found.failures[&None][0].1.kind.is_some(), is_fatal, "{seconds:?}");
+        }
     }
 }

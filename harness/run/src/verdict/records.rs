@@ -27,7 +27,7 @@ impl Record for Doubt {
 
 /// Follows the evidence that is collected after the last phase, so that its loss is noticed.
 #[derive(Debug, Serialize, Deserialize)]
-pub(crate) struct EvidenceComplete {}
+pub struct EvidenceComplete {}
 
 impl Record for EvidenceComplete {
     const NAME: &str = "evidence-complete";
