@@ -32,6 +32,7 @@ fn main() -> ExitCode {
         }),
         trial("a_check_is_stored_reported_and_shrunk", a_check_is_stored_reported_and_shrunk),
         trial("a_check_that_panics_is_unknown", a_check_that_panics_is_unknown),
+        trial("a_fault_that_panics_convicts_nobody", a_fault_that_panics_convicts_nobody),
         trial("another_checker_reverses_no_verdict", another_checker_reverses_no_verdict),
         trial("slow::a_fault_is_undone_after_a_generator_panics", |it| {
             let line = "run raft --nodes 1 --rate 50 --faults blackout --fault-interval 100ms \
@@ -120,6 +121,39 @@ fn a_check_that_panics_is_unknown(store: &Path) {
         run(&Test::new("panics", "register").check("broken", |_| panic!("a typo")), store, "raft");
     assert!(run.to_string().starts_with("unknown: the checker broken panicked: a typo"), "{run}");
     assert!(run.report().exists());
+}
+
+fn a_fault_that_panics_convicts_nobody(store: &Path) {
+    #[derive(Default)]
+    struct Unfinished<const KILLS: bool>;
+
+    impl<const KILLS: bool> CustomFault for Unfinished<KILLS> {
+        fn apply(&mut self, context: &mut FaultContext<'_>) -> FaultResult {
+            for node in (0..3).map(harness::NodeId) {
+                let environment = context.environment();
+                _ = if KILLS { environment.kill(node) } else { environment.pause(node) };
+            }
+            panic!("a typo")
+        }
+
+        fn observe(&mut self, _: &mut FaultContext<'_>) -> FaultResult<bool> {
+            Ok(true)
+        }
+    }
+
+    let test = Test::new("unfinished", "register")
+        .fault::<Unfinished<false>>("freeze", &[])
+        .fault::<Unfinished<true>>("slay", &[]);
+    for fault in ["freeze", "slay"] {
+        let flags = "raft --nodes 3 --rate 50 --check recover-within=5s --store";
+        let run = test.run(&format!("{flags} {} --faults {fault}", store.display()));
+        let run = run.expect("the arguments are valid");
+        assert!(run.to_string().starts_with("unknown"), "{run}");
+        let history = std::fs::read_to_string(run.directory().join("history.jsonl"));
+        let history = history.expect("it is stored");
+        let has_served = history.lines().rev().take(20).any(|it| it.contains(r#""type":"ok""#));
+        assert!(has_served || fault == "slay", "{run}");
+    }
 }
 
 fn a_test_brings_its_own_system(store: &Path) {

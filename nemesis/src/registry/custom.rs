@@ -2,7 +2,9 @@
 //! even if they panic.
 
 use super::{FaultType, Mechanism};
-use crate::cluster::{ActiveFault, Cluster, Observation, Skip, Step, Taken, Turn, action_on};
+use crate::cluster::{
+    ActiveFault, Cluster, NodeState, Observation, Skip, Step, Taken, Turn, action_on,
+};
 use crate::fault::Need;
 use crate::ledger::{EntryId, Undo, UndoCommand};
 use crate::shape::list;
@@ -61,6 +63,7 @@ pub struct FaultContext<'a> {
     targets: &'a [NodeId],
     /// The states of the processes that it has hit, by node.
     evidence: &'a mut Value,
+    has_used_environment: &'a mut bool,
 }
 
 impl std::fmt::Debug for FaultContext<'_> {
@@ -114,6 +117,7 @@ impl<'a> FaultContext<'a> {
 
     /// Every other primitive. No limit and no ledger covers these: only [`CustomFault::undo`] does.
     pub fn environment(&mut self) -> &mut dyn Environment {
+        *self.has_used_environment = true;
         &mut self.cluster.environment
     }
 
@@ -138,6 +142,8 @@ pub(super) struct Guarded {
     fault: AssertUnwindSafe<Instance>,
     targets: Vec<NodeId>,
     evidence: Value,
+    has_used_environment: bool,
+    has_failed: bool,
     /// A panic would only be printed again, so such an undo is not repeated.
     undo_panic: Option<String>,
 }
@@ -159,6 +165,8 @@ impl Guarded {
             fault,
             targets,
             evidence: json!({}),
+            has_used_environment: false,
+            has_failed: false,
             undo_panic: None,
         })
     }
@@ -169,15 +177,16 @@ impl Guarded {
         id: u32,
         method: impl FnOnce(&mut Instance, &mut FaultContext<'_>) -> FaultResult<T>,
     ) -> FaultResult<T> {
-        let Self { fault, targets, evidence, .. } = self;
-        let mut context = FaultContext { cluster, id, targets, evidence };
+        let Self { fault, targets, evidence, has_used_environment, .. } = self;
+        let mut context = FaultContext { cluster, id, targets, evidence, has_used_environment };
         catch_unwind(AssertUnwindSafe(|| method(fault, &mut context))).unwrap_or_else(|panic| {
             let text = targets_core::threads::panic_message(&*panic).unwrap_or("no message");
             Err(Panicked(text.to_owned()).into())
         })
     }
 
-    fn give_up(&self, cluster: &mut Cluster, id: u32, why: &(dyn std::error::Error + 'static)) {
+    fn give_up(&mut self, cluster: &mut Cluster, id: u32, why: &(dyn std::error::Error + 'static)) {
+        self.has_failed = true;
         let mut seen = match cluster[id].outcome {
             Some(Step::Installed) => json!({ "refuted": true, "reason": Reason::Unconfirmed }),
             _ => self.evidence.clone(),
@@ -236,6 +245,14 @@ impl ActiveFault for Guarded {
             drop(fault.take());
             Ok(())
         });
+        // It may not have got as far as resuming what it had paused by itself.
+        if (self.has_failed || undone.is_err()) && std::mem::take(&mut self.has_used_environment) {
+            for node in cluster.all_nodes() {
+                if cluster.state(node) == NodeState::Up {
+                    let _ = cluster.resume(node);
+                }
+            }
+        }
         let Err(error) = undone else {
             // If this is not written, `heal` only asks for a needless check.
             let _ = self.entry.take().map(|entry| cluster.ledger.undone(entry));

@@ -61,15 +61,14 @@ impl Check for Evidence {
         defect
             .map(|why| Self::doubt(Reason::DamagedHistory, why))
             .or_else(|| judge_doubts(run.history))
-            .or_else(|| {
-                let mut faults = run.history.model().faults.iter();
-                let fault = faults.find(|it| it.reason == Some(Reason::TestPanicked))?;
-                Some(Self::doubt(
-                    Reason::TestPanicked,
-                    format!("the fault {}: {}", fault.name, fault.result),
-                ))
-            })
+            .or_else(|| Some(Self::doubt(Reason::TestPanicked, panic_of_fault(run.history)?)))
     }
+}
+
+/// A sentence about the first of a user's faults that has panicked.
+pub(super) fn panic_of_fault(history: &History) -> Option<String> {
+    let fault = history.model().faults.iter().find(|it| it.reason == Some(Reason::TestPanicked))?;
+    Some(format!("the fault {}: {}", fault.name, fault.result))
 }
 
 pub(crate) fn judge_doubts(history: &History) -> Option<Judgement> {

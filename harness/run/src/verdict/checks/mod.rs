@@ -167,7 +167,14 @@ impl<'a> Run<'a> {
     }
 
     /// The result of a check whose evidence is an outage, which rejected credentials can cause.
+    /// So can a fault that has panicked, since nobody knows what it has left in force.
     fn of_outages(&self, result: Judgement) -> Judgement {
+        if let Verdict::Invalid { .. } = result.verdict
+            && let Some(why) = evidence::panic_of_fault(self.history)
+        {
+            let (verdict, figures) = (Verdict::Unknown { why }, Vec::new());
+            return Judgement { verdict, figures, ..result }.with_reason(Reason::TestPanicked);
+        }
         self.of_answers(checkers::logins::attribute_outage(result, self.history))
     }
 }
