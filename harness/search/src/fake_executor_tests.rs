@@ -18,18 +18,24 @@ use harness_run::executor::outcome::CaseOutcome;
 use harness_run::verdict::injected::TimedStep;
 use nemesis::scenario::Scenario;
 use nemesis::scenario::step::Target;
-use std::sync::Mutex;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::{LazyLock, Mutex};
+
+static LOSS: LazyLock<Observation> = LazyLock::new(|| {
+    let flags = "raft --on sim --seed 1 --nodes 1 --rate 50 --scenario".split(' ');
+    let broken = CaseDraft::parse(flags.chain(["wait 1s; wipe n1; heal; end"])).unwrap();
+    let observed = Observation::simulate(broken.resolve().unwrap(), &|| false).unwrap();
+    observed.filter(Observation::has_failed).unwrap()
+});
 
 /// A run in which every fault takes effect, a second after the previous one.
 fn observation(case: &TestCase, fails: bool) -> Observation {
     let mut observed = Observation::without_history(case.clone(), CaseOutcome::Valid);
     if fails {
-        let flags = "raft --on sim --seed 1 --nodes 1 --rate 50 --scenario".split(' ');
-        let broken = CaseDraft::parse(flags.chain(["wait 1s; wipe n1; heal; end"])).unwrap();
-        observed = Observation::simulate(broken.resolve().unwrap(), &|| false).unwrap().unwrap();
-        assert!(observed.has_failed());
-        observed.case = case.clone();
+        observed.judgements.clone_from(&LOSS.judgements);
+        observed.violations.clone_from(&LOSS.violations);
+        (observed.history, observed.violation) = (LOSS.history.clone(), LOSS.violation.clone());
+        (observed.tried, observed.main_ms) = (LOSS.tried.clone(), LOSS.main_ms);
     }
     for kind in case.scenarios().into_iter().flat_map(Scenario::into_steps) {
         let Some(fault) = kind.action().map(|it| it.0.name().to_owned()) else { continue };
@@ -43,8 +49,6 @@ fn observation(case: &TestCase, fails: bool) -> Observation {
             .push(TimedStep { victims, ..TimedStep::new(&fault, kind, start_ms, start_ms + 100) });
         observed.tried.faults.insert(fault, 1);
     }
-    let supported = nemesis::registry::all().iter().filter(|it| case.why_never(it).is_none());
-    observed.events.supported_faults = supported.map(|it| it.name.to_owned()).collect();
     (observed.first_write_ms, observed.elections_ms) = (Some(0), vec![0]);
     observed
 }
@@ -66,6 +70,9 @@ fn rows_share_the_cpu_time_across_a_resume_and_a_finding_names_its_row() {
     let resume = |cases_max, fails| {
         let execute = |case: &TestCase| {
             let mut observed = observation(case, fails);
+            let supported =
+                nemesis::registry::all().iter().filter(|it| case.why_never(it).is_none());
+            observed.events.supported_faults = supported.map(|it| it.name.to_owned()).collect();
             observed.cost_us = if case.spec.scenario.is_some() { 1000 } else { 5000 };
             observed
         };
@@ -168,10 +175,13 @@ fn verify_after_hunt(seed: u64, [before, after]: [u64; 2]) -> Option<Answer> {
     let passed =
         original.judgements.iter().map(|it| Judgement { verdict: Verdict::Valid, ..it.clone() });
     let (passed, percent) = (Vec::from_iter(passed), AtomicU64::new(before));
+    // A finding that is never reproduced gets no rate, so such hunts would only take time.
+    let is_first_chance = AtomicBool::new(true);
     let random = Mutex::new(targets_core::seed::Seed(seed).stream("runs"));
     let execute = |case: &TestCase| {
         let fails = case.spec.scenario.as_ref().unwrap().contains("pause")
-            && random.lock().unwrap().below(100) < percent.load(Ordering::Relaxed);
+            && (is_first_chance.swap(false, Ordering::Relaxed)
+                || random.lock().unwrap().below(100) < percent.load(Ordering::Relaxed));
         let mut observed = observation(case, fails);
         observed.judgements.extend(passed.iter().filter(|_| !fails).cloned());
         observed

@@ -122,7 +122,7 @@ impl Symptom {
 }
 
 /// The first occurrence of a symptom in a run.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct Violation {
     pub(crate) symptom: Symptom,
     pub(crate) sentence: String,
