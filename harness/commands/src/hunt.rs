@@ -382,17 +382,14 @@ impl Settings {
 
     /// Whether this hunt repeats a finding with the settings that its rate was measured with.
     fn keeps_rate(&self, entry: &KnownFinding, draft: &CaseDraft) -> bool {
-        let own = entry.all_settings().ok().flatten();
-        own.and_then(|own| CaseDraft::merge(self.system, own).ok()).is_some_and(
-            |CaseDraft { mut spec, .. }| {
-                // Every hunt sets these itself.
-                let new = &draft.spec;
-                (spec.events, spec.stop_on, spec.restart_crashed) =
-                    (new.events, new.stop_on, new.restart_crashed);
-                spec.faults.clone_from(&new.faults);
-                entry.has_rate_for(&changed_settings(&spec, new))
-            },
-        )
+        entry.baseline(self.system).is_some_and(|mut spec| {
+            // Every hunt sets these itself.
+            let new = &draft.spec;
+            (spec.events, spec.stop_on, spec.restart_crashed) =
+                (new.events, new.stop_on, new.restart_crashed);
+            spec.faults.clone_from(&new.faults);
+            entry.has_rate_for(&changed_settings(&spec, new))
+        })
     }
 
     fn has_same_flags(&self, stored: &Subject, new: &Subject) -> bool {

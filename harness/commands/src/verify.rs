@@ -45,24 +45,20 @@ pub(super) struct Task {
 }
 
 pub(super) fn verify(flags: &VerifyFlags) -> ExitCode {
-    let files = read_files(flags);
-    let has_files = files.is_ok();
-    let result = files.and_then(|files| run_tasks(flags, &tasks(flags, &files)?));
+    let result = read_files(flags).and_then(|files| run_tasks(flags, &tasks(flags, &files)?));
     let of_bisection = match &result {
         // The next commits would be tested on a damaged cluster.
         _ if harness_config::exit::may_faults_remain() => Some(BISECT_ABORT),
         Ok(Ending::Valid | Ending::Invalid) => None,
-        // A commit may have a system file that does not fit, or a system that does not start.
-        Ok(Ending::Unknown) | Err(Failure::SetUp(_) | Failure::Usage(_)) if has_files => {
-            Some(BISECT_SKIP)
-        }
+        // A commit may have no valid system file, or a system that does not start.
+        Ok(Ending::Unknown) | Err(Failure::SetUp(_)) => Some(BISECT_SKIP),
         _ => Some(BISECT_ABORT),
     };
     let code = conclude(result);
     of_bisection.filter(|_| flags.bisect).map_or(code, ExitCode::from)
 }
 
-/// Also refuses the flags that are wrong with any system, since no other commit would do better.
+/// Also refuses the flags that are wrong with any system.
 pub(super) fn read_files(flags: &VerifyFlags) -> Result<Vec<FindingFile>, Failure> {
     if PartialSpec::parse(&flags.run_flags)?.seed.is_some() {
         return Err(Failure::Usage("--seed: `verify` gives each run its own seed".to_owned()));
@@ -122,9 +118,10 @@ pub(super) fn tasks(flags: &VerifyFlags, files: &[FindingFile]) -> Result<Vec<Ta
                 Entry::Occupied(found) => found.into_mut(),
                 Entry::Vacant(place) => {
                     let system = SystemUnderTest::find_unambiguous(target).map_err(|why| {
-                        in_entry(&format!(
+                        let failure = in_entry(&format!(
                             "{why}\nif the system file is elsewhere, name it with --target"
-                        ))
+                        ));
+                        if flags.bisect { Failure::SetUp(failure.to_string()) } else { failure }
                     })?;
                     place.insert((system, Rc::from(read_known(flags.known.as_deref(), system)?)))
                 }
@@ -134,8 +131,7 @@ pub(super) fn tasks(flags: &VerifyFlags, files: &[FindingFile]) -> Result<Vec<Ta
             let own =
                 entry.all_settings()?.ok_or_else(|| in_entry(&"it has no scenario to repeat"))?;
             let seed = own.seed.or(Some(None));
-            let original = CaseDraft::merge(system, own.clone());
-            let original = original.map_or_else(|_| own.clone().complete(), |it| it.spec);
+            let original = entry.baseline(system).unwrap_or_default();
             let draft =
                 CaseDraft::merge(system, PartialSpec { seed, ..overrides.clone().over(own) });
             let draft = draft

@@ -59,6 +59,8 @@ fn a_finding_is_fixed_only_if_it_passes_as_often_as_its_rate_requires() {
     expect(path, &format!("{verify} --time 1ms"), 2, "it was stopped after 0 of");
     expect(path, &format!("{verify} -- --rate 50"), 2, "other settings than --rate 50");
     expect(path, verify, 0, "fixed: Acknowledged write lost");
+    fs::write(path.join("findings/a.toml"), FINDING.replace("heal", "hael")).unwrap();
+    expect(path, &format!("{verify} --bisect"), 128, "hael");
 }
 
 fn printed_commands(directory: &Path) -> BTreeSet<String> {

@@ -4,21 +4,26 @@ use harness_run::verdict::crash_reports::{CrashReport, Located, ReportReader};
 use harness_run::verdict::node_logs::logs_of;
 use harness_run::verdict::report_page::StoredContext;
 use harness_store::RunDir;
-use regex::Regex;
+use regex::{Captures, Regex};
 use std::collections::BTreeSet;
 use std::fs::File;
 use std::io::Read;
 use std::ops::RangeInclusive;
 use std::sync::LazyLock;
-use targets_core::events::{mask_line, mask_message};
+use targets_core::events::{mask_line, mask_message, mask_path};
 use targets_core::links::NodeId;
+use targets_core::secrets::mask_credentials;
 use targets_linux::cluster::without_stamp;
 
 const LOG_BYTES_MAX: u64 = 16 << 20;
 
 /// These bound the file of a finding, whatever a node logs.
-const FINAL_LINES_MAX: usize = 20;
+pub(super) const FINAL_LINES_MAX: usize = 20;
 const MESSAGE_BYTES_MAX: usize = 8192;
+const CHAINED_REPORTS_MAX: usize = 8;
+
+/// So many lines at the start of a dump say why it was printed.
+const DUMP_HEAD_LINES: usize = 3;
 
 /// Words of the line in which a program says why it ends, the most telling first.
 const FATAL_WORDS: [&str; 4] = ["panic", "fatal", "assert", "abort"];
@@ -27,6 +32,9 @@ const ERROR_WORDS: [&str; 6] = ["exception", "corrupt", "error", "unable", "cann
 /// The directories of a source file with a line number. Masking would drop its name with them.
 static SOURCE_DIRECTORIES: LazyLock<Regex> =
     LazyLock::new(|| Regex::new(r"(^| )/\S*/([\w-]+\.\w+:\d)").expect("it is valid"));
+
+static ABSOLUTE_PATH: LazyLock<Regex> =
+    LazyLock::new(|| Regex::new(r#"(^|[ "'=(\[])/[^ "'),\]]*/([\w.+-]+)"#).expect("it is valid"));
 
 /// The output of one node. Unreadable logs give a crash another signature, so it counts as new.
 #[derive(Default)]
@@ -71,9 +79,13 @@ impl NodeLog {
     }
 
     fn positions_of(&self, quoted: &str) -> Vec<usize> {
-        (0..self.lines.len())
-            .filter(|at| self.lines[*at].trim_start().starts_with(quoted))
-            .collect()
+        // A quote may have an abbreviated directory, or a masked secret.
+        let is_quoted = |line: &str| {
+            let mut parts = quoted.split("/...").flat_map(|it| it.split("***"));
+            let rest = line.trim_start().strip_prefix(parts.next()?)?;
+            parts.try_fold(rest, |rest, part| Some(rest.split_once(part)?.1)).map(drop)
+        };
+        (0..self.lines.len()).filter(|at| is_quoted(&self.lines[*at]).is_some()).collect()
     }
 
     /// Whether the node has also logged a line without failing, which it did so many times.
@@ -98,6 +110,28 @@ impl NodeLog {
     pub(crate) fn report_with(&self, quoted: &str, later_failures: usize) -> Option<&CrashReport> {
         let at = &self.position_of(quoted, later_failures)?;
         self.reports.iter().find(|([first, last], _)| (first..=last).contains(&at)).map(|it| &it.1)
+    }
+
+    /// The messages of one of its reports and of the exceptions that are chained to it, without
+    /// what differs between occurrences of one bug.
+    pub(crate) fn name_of(&self, report: &CrashReport) -> String {
+        let mut chains = self.reports.chunk_by(|_, next| next.1.continues_chain);
+        let is_own = |it: &Located<usize>| std::ptr::eq(&raw const it.1, report);
+        let chain = chains.find(|chain| chain.iter().any(is_own)).unwrap_or_default();
+        let parts = chain.iter().take(CHAINED_REPORTS_MAX).flat_map(|located @ (_, it)| {
+            let site = it.frames.first().filter(|_| !is_own(located));
+            it.message.iter().chain(&it.cause).chain(site)
+        });
+        Vec::from_iter(parts.map(|it| message_of(it)).filter(|it| !it.is_empty())).join(": ")
+    }
+
+    pub(crate) fn dump_head(&self, position: usize) -> Vec<String> {
+        let messages = self.lines[position..].iter().map(|it| message_of(it));
+        messages.filter(|it| !it.is_empty()).take(DUMP_HEAD_LINES).collect()
+    }
+
+    pub(crate) fn into_usual_messages(self) -> BTreeSet<String> {
+        self.usual_messages
     }
 
     /// The unusual messages of this time, and of the lines that an exit quotes, each with its
@@ -135,17 +169,13 @@ fn message_of(line: &str) -> String {
         (None, _) => line,
     };
     let text = &text[..text.floor_char_boundary(MESSAGE_BYTES_MAX)];
-    mask_message(&SOURCE_DIRECTORIES.replace_all(text, "$1$2"))
+    let file_name = |path: &Captures<'_>| format!("{}{}", &path[1], mask_path(&path[2]));
+    let text = SOURCE_DIRECTORIES.replace_all(text, "$1$2");
+    mask_message(&ABSOLUTE_PATH.replace_all(&mask_credentials(&text), file_name))
 }
 
 fn mask(line: &str) -> String {
     mask_line(&SOURCE_DIRECTORIES.replace_all(line, "$1$2"))
-}
-
-/// The message of a report, without what differs between occurrences of one bug.
-pub(crate) fn name_of(report: &CrashReport) -> String {
-    Vec::from_iter(report.message.iter().map(|it| message_of(it)).filter(|it| !it.is_empty()))
-        .join(": ")
 }
 
 /// The line of an excerpt that says why a program ends, and its masked message. It is the title
@@ -215,6 +245,27 @@ mod tests {
     }
 
     #[test]
+    fn the_name_of_a_report_has_its_whole_message_and_its_cause() {
+        let traceback = "Traceback (most recent call last):\n  File \"a.py\", line 1, in f\n";
+        for log in [
+            format!("panic: failed {}CAUSE", "word ".repeat(60)),
+            "Error: failed\n\tat A.b(A.java:1)\nCaused by: CAUSE\n\tat A.c(A.java:2)".into(),
+            "Error: failed\n    at f (/a.js:1:2) {\n  [cause]: Error: CAUSE\n}".into(),
+            "thread 'a' panicked at a.rs:1:1:\nfailed\n\nCaused by:\n    CAUSE\nnote: x".into(),
+            format!(
+                "{traceback}KeyError: CAUSE\n\nThe above exception was the direct cause of the \
+                 following exception:\n\n{traceback}OSError: failed"
+            ),
+        ] {
+            let quoted = log.lines().find(|it| it.contains("failed")).unwrap();
+            let log =
+                NodeLog::parse(&format!("panic: other\nmain.f()\n{log}\npanic: other"), None, 0);
+            let name = log.name_of(log.report_with(quoted, 0).unwrap());
+            assert!(name.contains("CAUSE") && !name.contains("other"), "{name}");
+        }
+    }
+
+    #[test]
     fn a_line_that_a_passing_node_logs_is_usual() {
         let text = "1970-01-01T00:00:01.000000Z error 1\n1970-01-01T00:00:03.000000Z error 1\n\
                     1970-01-01T00:00:03.000000Z bad log";
@@ -229,6 +280,7 @@ mod tests {
         for (lines, expected) in [
             ("stale lock 7|ready|a|b|Fatal error", "stale lock|a|b|Fatal error".to_owned()),
             ("журнал 7 повреждён|日志损坏", "журнал * повреждён|日志损坏".to_owned()),
+            ("bad /run/7/wal-12.log: crc|bad '/x/db'", "bad wal-*.log: crc|bad 'db".to_owned()),
             (&*format!("{padding}gap"), format!("{padding}gap")),
             (&*format!(r#"{{"a":"{padding}","message":"gap"}}"#), "gap".to_owned()),
             (r#"{"level":"fatal","msg":"open","error":"bad crc"}"#, "open: bad crc".to_owned()),

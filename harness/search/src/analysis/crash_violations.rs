@@ -113,14 +113,16 @@ fn site_of(
     let frames = report.iter().flat_map(|it| &it.frames);
     let mut signature = Signature {
         anomaly: Anomaly::Crash,
-        name: report.map(crash_site::name_of).or(former_name.clone()),
+        name: report.map(|it| log.name_of(it)).or(former_name.clone()),
         exit: exit.map(|it| it.status.clone()),
         frames: frames.map(|it| harness_config::terminal::screen::harmless(it)).collect(),
         ..Signature::default()
     };
-    // The handler of a fatal signal may end with a dump that differs each time, as Redis's does.
-    if let Some(exit) = exit.filter(|it| signature.frames.is_empty() && !it.exit.is_program_error())
-    {
+    // A fault of the processor comes without warning, so earlier lines say nothing about it.
+    let needs_lines = |it: &&ProcessExit| {
+        !it.exit.is_program_error() || report.is_none() && (!was_signalled || line.is_some())
+    };
+    if let Some(exit) = exit.filter(|_| signature.frames.is_empty()).filter(needs_lines) {
         let span_ns = final_span_ns(history, exit);
         // The tail of a log may be old. An error in it counts anyway, as a shutdown may be slow.
         let is_wanted = |it: &(&str, Option<usize>)| match it.1.and_then(|at| log.time_ns(at)) {
@@ -129,10 +131,15 @@ fn site_of(
         };
         let quoted = Vec::from_iter(quoted.into_iter().filter(is_wanted));
         signature.lines = log.final_messages(&span_ns, &quoted);
+        // The handler of a fatal signal may print a dump that differs each time, as Redis's does.
+        if exit.exit.is_program_error() && signature.lines.len() >= crash_site::FINAL_LINES_MAX {
+            let head = line.and_then(position_of).map(|at| log.dump_head(at));
+            signature.lines = head.unwrap_or_default();
+        }
         let messages = Vec::from_iter(signature.lines.iter().map(String::as_str));
         let title = crash_site::message(&messages, was_signalled).map(|it| it.0);
         let title = title.or(messages.last().copied()).map(String::from);
-        signature.name = report.map(crash_site::name_of).or(title);
+        signature.name = report.map(|it| log.name_of(it)).or(title);
     }
     (signature, former_name)
 }

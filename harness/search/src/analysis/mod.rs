@@ -4,6 +4,7 @@ pub(crate) mod causes;
 pub(crate) mod crash_site;
 pub(crate) mod crash_violations;
 pub mod observation;
+pub(crate) mod ordinary_lines;
 pub(crate) mod recipe;
 pub(crate) mod relative_targets;
 pub(crate) mod suspicious;

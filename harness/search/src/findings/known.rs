@@ -8,7 +8,9 @@ use crate::analysis::causes::Causes;
 use crate::analysis::observation::Observation;
 use crate::analysis::symptom::{Cause, Symptom};
 use checkers::signature::{Anomaly, Signature};
+use harness_case::CaseDraft;
 use harness_config::exit::Failure;
+use harness_config::system_file::SystemUnderTest;
 use harness_config::{CaseSpec, PartialSpec};
 use harness_run::executor::outcome::CaseOutcome;
 use serde::de::Error;
@@ -72,6 +74,9 @@ pub struct KnownFinding {
     pub(crate) until: Option<String>,
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     accept_unidentified: bool,
+    /// Whether passing runs have logged all lines of its signature too.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) unidentified: bool,
     /// The faults of its scenario, which hunts avoid. Earlier releases also matched by them.
     #[serde(default, alias = "faults")]
     pub(crate) causes: Vec<ListedCause>,
@@ -101,7 +106,7 @@ pub(crate) enum Flags {
 
 impl Default for Flags {
     fn default() -> Self {
-        Self::Words(Vec::new())
+        Self::Line(String::new())
     }
 }
 
@@ -120,8 +125,17 @@ pub fn changed_settings(old: &CaseSpec, new: &CaseSpec) -> Vec<String> {
         let is_relevant = |name: &str| !SETTINGS_THAT_KEEP_A_RATE.contains(&name);
         PartialSpec::select(spec.clone(), is_relevant).complete().flags()
     });
-    let changed = new.into_iter().filter(|flag| !old.contains(flag));
+    // The values of a system's file are added to those of a finding, which has them already.
+    let is_kept = |(name, values): &(&str, Vec<String>)| {
+        old.iter().any(|it| it.0 == *name && last_occurrences(&it.1) == last_occurrences(values))
+    };
+    let changed = new.into_iter().filter(|flag| !is_kept(flag));
     changed.map(|(name, values)| format!("--{name} {}", values.join(" "))).collect()
+}
+
+fn last_occurrences(values: &[String]) -> Vec<&String> {
+    let mut seen = std::collections::BTreeSet::new();
+    values.iter().rev().filter(|it| seen.insert(*it)).collect()
 }
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -218,6 +232,7 @@ impl KnownFinding {
             any_fault: false,
             until: None,
             accept_unidentified: false,
+            unidentified: false,
             causes,
             also_under: Vec::new(),
             found_with: Vec::new(),
@@ -273,7 +288,8 @@ impl KnownFinding {
 
     /// Why it suppresses nothing, if that is so.
     pub(crate) fn why_inactive(&self) -> Option<String> {
-        let is_unidentified = !self.is_released() && self.symptom().is_unidentified_crash();
+        let is_unidentified =
+            self.unidentified || !self.is_released() && self.symptom().is_unidentified_crash();
         match &self.until {
             Some(date) if self.has_expired() => Some(format!("it has expired, after {date}")),
             _ if is_unidentified && !self.accept_unidentified => Some(UNIDENTIFIED.to_owned()),
@@ -308,6 +324,15 @@ impl KnownFinding {
     /// Identifies its flags and scenario, with the settings that a command has changed.
     pub fn fingerprint(&self, changes: &[String]) -> String {
         short_hash(&(&self.flags, &self.scenario, changes))
+    }
+
+    /// The settings from which changes count. A later addition to the system's file is a change
+    /// too, except for entries whose flags may be incomplete.
+    pub fn baseline(&self, system: SystemUnderTest) -> Option<CaseSpec> {
+        let own = self.all_settings().ok()??;
+        let has_all_flags = matches!(self.flags, Flags::Words(_)) && self.test().is_empty();
+        let merged = CaseDraft::merge(system, own.clone()).ok().filter(|_| !has_all_flags);
+        Some(merged.map_or_else(|| own.complete(), |it| it.spec))
     }
 
     /// Whether its rate was measured with these changes of its settings, and no others.
@@ -377,6 +402,10 @@ impl KnownFinding {
             Flags::Words(words) => words.clone(),
             Flags::Line(line) => shlex::split(line).ok_or_else(unquoted)?,
         })?;
+        if let Flags::Words(_) = self.flags {
+            // No flag says that a case had a steady load, which the system's file would override.
+            flags.idle_rate.get_or_insert(None);
+        }
         if !self.scenario.is_empty() {
             flags.scenario = Some(Some(self.scenario.join("\n") + "\n"));
             flags.faults.get_or_insert_with(|| vec!["none".to_owned()]);

@@ -23,7 +23,7 @@ const STEP_NAMES: [&str; 6] =
     ["assert", "audit", "delay", "killed-caller", "lost-requests", "throttle"];
 
 /// The keys of an entry, in the order in which they are written.
-const KEYS: [&str; 15] = [
+const KEYS: [&str; 16] = [
     "name",
     "title",
     "system",
@@ -31,6 +31,7 @@ const KEYS: [&str; 15] = [
     "check",
     "message",
     "signature",
+    "unidentified",
     "caused-by",
     "causes",
     "also-under",
@@ -160,6 +161,9 @@ impl FindingFile {
     fn validate_keys(&self, position: usize) -> Result<(), Failure> {
         let entry = &self.entries[position];
         let refuse = |key, word, why: &str| Err(self.refuse(position, key, word, why));
+        if entry.name.trim().is_empty() {
+            return refuse("name", "", "`name` is empty");
+        }
         if !check_names().any(|it| it == entry.check) {
             return refuse(
                 "check",

@@ -11,6 +11,7 @@ use super::strategies::explore::Exploration;
 use super::strategies::swarm::case_seed;
 use super::strategies::{Proposal, Strategy};
 use crate::analysis::observation::Observation;
+use crate::analysis::ordinary_lines::OrdinaryLines;
 use crate::analysis::suspicious;
 use crate::analysis::symptom::{CRASHES, Cause, Symptom, includes_all};
 use crate::execution::capacity::Purpose;
@@ -398,7 +399,10 @@ impl Search<'_> {
         let nodes = observed.case.spec.nodes;
         let lines =
             observed.run.as_ref().map(|run| suspicious::in_run(run, nodes)).unwrap_or_default();
+        let wants_lines = observed.run.is_some() && self.journal().ordinary_lines.wants_more();
+        let ordinary = wants_lines.then(|| OrdinaryLines::read(observed)).flatten();
         let journal = &mut *self.journal();
+        journal.ordinary_lines.merge(&ordinary.unwrap_or_default());
         match journal.tally.cases == 0 && observed.steps.is_empty() {
             true => journal.suspicious_lines.usual = lines.into_keys().collect(),
             false => journal.suspicious_lines.add(lines, || observed.keep(&self.runner.directory)),

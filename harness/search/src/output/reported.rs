@@ -166,9 +166,6 @@ impl Reported {
         if let Some(causes) = finding.caused_by.as_ref().filter(|_| finding.test().is_empty()) {
             remarks.insert(0, format!("Causes: {}.", causes.describe()));
         }
-        if entries[0].why_inactive().is_some() {
-            remarks.push(format!("Its file suppresses nothing by itself: {UNIDENTIFIED}."));
-        }
         let (id, title) = (finding.identifier(system), finding.title());
         Self {
             id,
@@ -186,7 +183,7 @@ impl Reported {
         format!("{} [{}]", self.title, self.state.word())
     }
 
-    fn file_in(&self, directory: &Path) -> PathBuf {
+    pub(crate) fn file_in(&self, directory: &Path) -> PathBuf {
         directory.join(FINDINGS).join(format!("{}.toml", self.id))
     }
 
@@ -296,6 +293,10 @@ impl Journal {
             Reported { first_seen: self.sighting(), ..Reported::new(group, &self.subject.system) };
         found.id = self.identifier_of(&found, others);
         let symptom = &found.finding.symptom;
+        found.entries[0].unidentified = self.ordinary_lines.has_all_of(&symptom.signature());
+        if found.entries[0].why_inactive().is_some() {
+            found.remarks.push(format!("Its file suppresses nothing by itself: {UNIDENTIFIED}."));
+        }
         let milder = self.findings.iter().filter(|it| it.symptom.anomaly() > symptom.anomaly());
         for other in
             milder.filter(|it| !it.symptom.is_ambiguous() && !it.symptom.is_unidentified_crash())

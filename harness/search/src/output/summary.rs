@@ -573,6 +573,13 @@ impl Journal {
         for finding in self.new_findings().filter(|it| !it.scenario.is_empty()) {
             finding.write_scenario(directory)?;
         }
+        // A finding may have been joined with another since its file was written.
+        let files = Vec::from_iter(findings.iter().map(|it| it.file_in(directory)));
+        for earlier in self.written_files.replace(files.clone()) {
+            if !files.contains(&earlier) {
+                let _ = std::fs::remove_file(earlier);
+            }
+        }
         for finding in findings {
             finding.write(directory)?;
             page.findings.push(finding.into_row(directory));

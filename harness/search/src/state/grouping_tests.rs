@@ -5,6 +5,7 @@ use crate::analysis::causes::Effect::{
     self, ClockSkew, DiskError, MajorityRestart, Restart, Unreachable, UnsyncedLoss,
 };
 use crate::analysis::observation::Observation;
+use crate::analysis::ordinary_lines::OrdinaryLines;
 use crate::analysis::symptom::{Cause, Symptom};
 use crate::findings::finding::Finding;
 use crate::findings::known::{KnownFinding, KnownStatus};
@@ -383,5 +384,17 @@ fn a_known_finding_does_not_keep_the_search_from_worse_bugs() {
             usize::from(is_always_avoided),
             "{check} {fault}"
         );
+    }
+}
+
+#[test]
+fn a_crash_after_ordinary_lines_suppresses_nothing_by_default() {
+    let crash =
+        changed(caused("crashes: b", &[Restart]), |it| it.lines = vec!["a".into(), "b".into()]);
+    for (ordinary, excuses) in [(["a", "b"], false), (["a", "c"], true)] {
+        let mut journal = hunt(&[]);
+        journal.ordinary_lines.merge(&OrdinaryLines::of_case(ordinary.map(String::from)));
+        journal.add(crash.clone());
+        assert_eq!(read(&journal.reported()[0].to_toml())[0].excuses(&crash), excuses);
     }
 }

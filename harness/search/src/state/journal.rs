@@ -7,6 +7,7 @@ use super::migrate;
 use super::page_facts::PageFacts;
 use super::scope::Scope;
 use crate::analysis::observation::Observation;
+use crate::analysis::ordinary_lines::OrdinaryLines;
 use crate::analysis::suspicious::SuspiciousLines;
 use crate::execution::runner::Phase;
 use crate::findings::finding::{Finding, remove_run, store_of};
@@ -22,6 +23,7 @@ use harness_config::terminal::shell;
 use harness_run::executor::Cost;
 use harness_store::{origin, write_whole};
 use serde::{Deserialize, Serialize};
+use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -95,6 +97,11 @@ pub struct Journal {
     pub(crate) otherwise_passed: u64,
     #[serde(default)]
     pub(crate) suspicious_lines: SuspiciousLines,
+    #[serde(default)]
+    pub(crate) ordinary_lines: OrdinaryLines,
+    /// The files of findings that this process has written last.
+    #[serde(skip)]
+    pub(crate) written_files: RefCell<Vec<PathBuf>>,
     pub(crate) last_number: usize,
     /// The findings of earlier hunts, if there is a corpus directory.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -140,6 +147,8 @@ impl Journal {
             known: Vec::new(),
             otherwise_passed: 0,
             suspicious_lines: SuspiciousLines::default(),
+            ordinary_lines: OrdinaryLines::default(),
+            written_files: RefCell::default(),
             last_number: 0,
             earlier: None,
             origin: BTreeMap::new(),
@@ -280,6 +289,7 @@ impl Journal {
         }
         self.otherwise_passed += other.otherwise_passed;
         self.suspicious_lines.add(other.suspicious_lines.new, || None);
+        self.ordinary_lines.merge(&other.ordinary_lines);
         for ours in &mut self.known {
             for theirs in other.known.iter().filter(|it| it.entry.name == ours.entry.name) {
                 (ours.runs, ours.passes) = (ours.runs + theirs.runs, ours.passes + theirs.passes);

@@ -341,3 +341,44 @@ fn a_history_without_its_last_records_does_not_pass() {
         assert!(said.0 == 2 && said.1.contains("`evidence-complete` record"), "{said:?}");
     }
 }
+
+#[test]
+fn a_sabotaged_system_is_never_fixed_and_never_excused_by_another_anomaly() {
+    let entry = |anomaly: &str, more: &str| {
+        format!(
+            "[[finding]]\nname = '{anomaly}'\ncheck = 'durability'\ncaused-by = []\n\
+             signature = {{ anomaly = '{anomaly}' }}\n{more}\n"
+        )
+    };
+    let reproduction = format!(
+        "flags = ['{ON}', '--workload=register', '--rate=30', '--nodes=3', '--time=2m', \
+         '--check=recover-within=5s', '--check=converge-within=3s']\n\
+         scenario = ['wait 3s; audit restart; audit quiet; end']\n\
+         rate = {{ failed = 10, runs = 10 }}"
+    );
+    for (bug, anomaly) in [
+        ("none", ""),
+        ("thread", "crash"),
+        ("timer", "lost"),
+        ("zombie", "outage"),
+        ("read-only", "outage"),
+    ] {
+        let Some(directory) = describe(REGISTERS, bug) else { return };
+        let others = ["lost", "diverged", "crash", "stale", "inconsistent", "outage"];
+        let others = others.iter().filter(|it| **it != anomaly).map(|it| entry(it, ""));
+        let own = entry("duplicated", &reproduction);
+        fs::write(directory.path().join("own.toml"), &own).unwrap();
+        fs::write(directory.path().join("known.toml"), own + &String::from_iter(others)).unwrap();
+        let said = run(&directory, "verify own.toml --known known.toml");
+        assert_eq!(said.0, if bug == "none" { 0 } else { 2 }, "{bug}: {said:?}");
+        let hunt = format!("hunt {ON} --known known.toml --cases 2 --stop-on violation");
+        if bug == "none" {
+            edit(&directory, "rate = 30", "rate = 30\nkeys = 9");
+            let said = run(&directory, "verify own.toml");
+            assert!(said.0 == 2 && said.1.contains("other settings than --keys 9"), "{said:?}");
+        } else {
+            let said = run(&directory, &hunt);
+            assert_eq!(said.0, 1, "{bug}: {said:?}");
+        }
+    }
+}

@@ -5,9 +5,10 @@ mod runtimes;
 
 use checkers_core::crashes::FailureKind;
 use runtimes::{Part, ReadLine};
+use targets_core::secrets::mask_quoted;
 
 /// Only the start of a line is looked at.
-const LINE_BYTES_MAX: usize = 2048;
+const LINE_BYTES_MAX: usize = 8192;
 
 /// The most that is quoted of one.
 pub(super) const LINE_CHARS_MAX: usize = 190;
@@ -24,11 +25,16 @@ pub struct CrashReport {
     pub(super) is_top_level: bool,
     /// Its headline and its message, without secrets.
     pub lines: Vec<String>,
-    /// The parts of those that say what went wrong.
+    /// The parts of those that say what went wrong, uncut.
     pub message: Vec<String>,
+    /// The innermost error that it wraps, if its runtime prints both as one report.
+    pub cause: Option<String>,
+    /// Whether it and the previous report show an exception and its cause.
+    pub continues_chain: bool,
     /// The innermost frames of the program's own code, or else the place in its source.
     pub frames: Vec<String>,
     place: Option<String>,
+    has_listed_causes: bool,
     has_stack: bool,
     is_stack_complete: bool,
 }
@@ -83,11 +89,10 @@ impl<P: Copy + Default> ReportReader<P> {
                 None if !previous.is_empty() => (earlier, previous.as_str()),
                 _ => (position, &*line),
             };
-            let lines = vec![quote(headline)];
             let mut report = CrashReport {
                 kind: start.kind,
-                message: lines.clone(),
-                lines,
+                message: vec![mask_quoted(headline)],
+                lines: vec![quote(headline)],
                 ..CrashReport::default()
             };
             (start.read)(&mut report, &line);
@@ -114,7 +119,7 @@ impl<P: Copy + Default> ReportReader<P> {
 }
 
 fn quote(text: &str) -> String {
-    targets_core::secrets::mask_quoted(text).chars().take(LINE_CHARS_MAX).collect()
+    mask_quoted(text).chars().take(LINE_CHARS_MAX).collect()
 }
 
 #[cfg(test)]

@@ -4,6 +4,7 @@ use super::{CrashReport, quote};
 use checkers_core::crashes::FailureKind::{self, Assertion, InRequest, Sanitizer, Uncaught};
 use regex::bytes::{Regex, RegexSet};
 use std::sync::LazyLock;
+use targets_core::secrets::mask_quoted;
 
 /// The callers further down differ between occurrences of one bug.
 const FRAMES_MAX: usize = 2;
@@ -119,6 +120,11 @@ fn single_line(_: &mut CrashReport, _: &str) -> Part {
 }
 
 fn rust(report: &mut CrashReport, line: &str) -> Part {
+    // The crates `anyhow` and `eyre` list the causes in the message, before any stack.
+    report.has_listed_causes |= report.cause.is_some() && !line.starts_with(' ');
+    if let Some(cause) = report.cause.as_mut().filter(|_| !report.has_listed_causes) {
+        *cause = mask_quoted(line);
+    }
     if let Some(frame) = find!(r"^ +\d+: (?: *0x\w+ - )?(\S.*?)(?:::h[0-9a-f]{16})?$", line) {
         return report.add_frame(&frame);
     }
@@ -126,7 +132,10 @@ fn rust(report: &mut CrashReport, line: &str) -> Part {
         report.place = Some(place);
     } else if matches!(&report.lines[..], [headline] if headline.ends_with(':')) {
         report.lines.push(quote(line));
-        report.message.push(quote(line));
+        report.message.push(mask_quoted(line));
+    } else if line == "Caused by:" {
+        report.cause = Some(String::new());
+        return Part::Inner;
     } else {
         return report.part_beside_frames(line);
     }
@@ -157,6 +166,7 @@ fn go(report: &mut CrashReport, line: &str) -> Part {
 
 fn java(report: &mut CrashReport, line: &str) -> Part {
     report.is_assertion = report.lines[0].contains("java.lang.AssertionError");
+    report.continues_chain = report.lines[0].starts_with("Caused by: ");
     match find!(r"^\tat (?:\S*/)?([^\s(]+)\(", line) {
         Some(frame) => report.add_frame(&frame),
         None => report.part_beside_frames(line),
@@ -166,6 +176,8 @@ fn java(report: &mut CrashReport, line: &str) -> Part {
 /// Python prints the innermost frame last, and then the message. A traceback begins at the frame
 /// that has caught its exception.
 fn python(report: &mut CrashReport, line: &str) -> Part {
+    report.continues_chain =
+        find!("^(The|During handling of the) above exception", &report.lines[0]).is_some();
     if let Some(frame) = find!(r#"^ +File "(?:.*/)?(.*)", line \d+, in (\S+)"#, line) {
         report.is_top_level |= !report.has_stack
             && (frame.ends_with(":<module>") || frame.ends_with(":_run_module_as_main"));
@@ -189,7 +201,8 @@ fn python(report: &mut CrashReport, line: &str) -> Part {
             report.kind = Some(InRequest);
         }
         report.lines.push(quote(line));
-        (report.message, report.is_assertion) = (vec![quote(line)], class == "AssertionError");
+        (report.message, report.is_assertion) =
+            (vec![mask_quoted(line)], class == "AssertionError");
         return Part::Last;
     } else if line.starts_with("future: <") && report.lines.len() == 1 {
         report.lines.push(quote(line));
@@ -204,6 +217,9 @@ fn node(report: &mut CrashReport, line: &str) -> Part {
     report.is_assertion = report.lines[0].starts_with("AssertionError")
         || report.is_assertion
         || line == "  code: 'ERR_ASSERTION',";
+    if let Some(cause) = find!(r"^ +\[?cause\]?: (.*)", line) {
+        report.cause = Some(mask_quoted(&cause));
+    }
     match find!(r"^    at (?:async |new )?(\S+) .*\((?:file:)?/", line) {
         Some(frame) => report.add_frame(&frame),
         None if find!(r"^Node\.js v\S+$", line).is_some() => {
