@@ -101,11 +101,16 @@ fn rows_share_the_cpu_time_across_a_resume_and_a_finding_names_its_row() {
     let rows = resume(400, false).knowledge.rows.0;
     assert_eq!(rows.values().map(|it| it.cases).sum::<u64>(), 400);
     // These have the same share, and a plan costs five times as much.
-    let (plan, single) = (rows["plan"], rows["single"]);
+    let (plan, quiet) = (rows["plan"], rows["quiet"]);
     assert!(
-        plan.cost_us.abs_diff(single.cost_us) <= 5000 && 2 * plan.cases < single.cases,
+        plan.cost_us.abs_diff(quiet.cost_us) <= 5000 && 2 * plan.cases < quiet.cases,
         "{rows:?}"
     );
+
+    let mut journal = Journal::read(path).unwrap();
+    journal.tally.valid = journal.calibration_cases + rows["discovery"].cases;
+    journal.tally.cases = journal.tally.valid;
+    assert_eq!(journal.ending(), Ending::Unknown, "runs without faults are no test");
 
     let journal = resume(500, true);
     assert_eq!(journal.conclude(false).unwrap(), Ending::Invalid);

@@ -19,6 +19,9 @@ pub(crate) struct Account {
     pub(crate) cost_us: u64,
     pub(crate) failed: u64,
     pub(crate) inconclusive: u64,
+    /// The part of its turns that a boost has paid for, in thousandths of a turn.
+    #[serde(default)]
+    boosted: u64,
 }
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
@@ -38,7 +41,9 @@ impl Scheduler {
         items.sort_by_cached_key(|(name, share, _)| {
             let account = self.0.get(*name).copied().unwrap_or_default();
             // The next turn counts as a typical one, so that one slow case does not bar its row.
-            let used_us = mean_us(&account).unwrap_or(typical_us).saturating_mul(account.turns);
+            let thousandths = (1000 * account.turns).saturating_sub(account.boosted);
+            let used_us =
+                mean_us(&account).unwrap_or(typical_us).saturating_mul(thousandths) / 1000;
             used_us.saturating_add(typical_us.saturating_mul(account.unused_turns + 1)) / share
         });
         items.into_iter().map(|it| it.2).collect()
@@ -47,6 +52,16 @@ impl Scheduler {
     pub(crate) fn take_turn(&mut self, name: &str, is_used: bool) {
         let account = self.0.entry(name.to_owned()).or_default();
         *if is_used { &mut account.turns } else { &mut account.unused_turns } += 1;
+    }
+
+    /// Charges the last turn as if the share were so many times as large. A larger share would
+    /// instead leave a debt once it ends.
+    pub(crate) fn boost_turn(&mut self, name: &str, factor: u64) {
+        self.0.entry(name.to_owned()).or_default().boosted += 1000 - 1000 / factor;
+    }
+
+    pub(crate) fn has_verdict(&self) -> bool {
+        self.0.values().any(|it| it.cases > it.inconclusive)
     }
 
     pub(crate) fn has_begun(&self) -> bool {

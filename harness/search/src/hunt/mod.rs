@@ -168,13 +168,17 @@ impl Search<'_> {
     /// Takes what other hunts have stored in the corpus directory, and stores the union.
     fn exchange_corpus(&self, announce: &dyn Fn(&str)) {
         let Some(directory) = self.hunt.corpus else { return };
-        let (stored, notes) = directory.read();
+        let (stored, mut notes) = directory.read();
+        notes.extend(directory.read_work_lists(&mut self.journal().knowledge.work_list));
         notes.iter().for_each(|note| announce(&format!("NOTE: {note}")));
         announce(&format!("cases read from the corpus: {}", stored.entries.len()));
         let mut journal = self.journal();
         journal.knowledge.uses_corpus = true;
         journal.knowledge.corpus.merge(stored);
-        if let Err(failure) = directory.write(&journal.knowledge.corpus) {
+        if let Err(failure) = directory
+            .write(&journal.knowledge.corpus)
+            .and_then(|()| directory.write_work_list(&journal.knowledge.work_list))
+        {
             journal.add_warning(Reason::Other, &format!("the corpus was not saved: {failure}"));
         }
     }
@@ -297,6 +301,7 @@ impl Search<'_> {
         if !self.is_in_memory {
             journal.knowledge.free_bytes = self.runner.free_bytes_per_run();
         }
+        journal.knowledge.work_list.shard = Some(journal.subject.shard);
         let Proposal { mut case, row } =
             self.hunt.strategy.propose(seed, &mut journal.knowledge, &known)?;
         if !position.is_multiple_of(LATE_DUPLICATES_EVERY) {

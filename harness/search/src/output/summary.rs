@@ -6,6 +6,7 @@ use crate::findings::finding::Finding;
 use crate::findings::finding_record::State;
 use crate::findings::known::{KnownFinding, KnownStatus, Listed};
 use crate::plural::count;
+use crate::space::coverage::action_label;
 use crate::state::journal::Journal;
 use crate::strategies::explore::Exploration;
 use checkers_core::reason::Reason;
@@ -30,6 +31,8 @@ const NEW_ENTRIES: &str = "new-findings.toml";
 
 /// So many findings are printed; the page has all.
 const SHOWN_MAX: usize = 20;
+
+const POINTS_ON_PAGE_MAX: usize = 50;
 
 /// Known findings may end so many cases for each one that is checked to its end.
 const ENDED_PER_CONCLUSIVE_MAX: u64 = 4;
@@ -59,7 +62,10 @@ impl Journal {
     }
 
     pub(crate) fn is_mostly_inconclusive(&self) -> bool {
-        let inconclusive = self.tally.cases.saturating_sub(self.tally.valid + self.tally.findings);
+        let inconclusive = self
+            .tally
+            .cases
+            .saturating_sub(self.tally.valid + self.tally.findings + self.discovery().inconclusive);
         // The valid cases of a calibration already give a short hunt that allowance.
         let allowance = if self.calibration_cases == 0 { INCONCLUSIVE_BY_CHANCE } else { 0 };
         inconclusive >= self.conclusive_cases() && inconclusive > allowance
@@ -306,10 +312,16 @@ impl Journal {
         (tried, tried + rows.iter().map(|row| row.untried.len()).sum::<usize>())
     }
 
-    fn scope_sections(&self) -> Vec<(String, Vec<String>)> {
+    fn scope_sections(&self, names_max: usize) -> Vec<(String, Vec<String>)> {
         match &self.knowledge.exploration {
             Some(exploration) => exploration.sections(),
-            None => self.scope.sections(&self.tally, self.knowledge.profile.as_ref()),
+            None => {
+                let mut sections =
+                    self.scope.sections(&self.tally, self.knowledge.profile.as_ref());
+                sections
+                    .extend(self.fault_points().into_iter().flat_map(|it| it.sections(names_max)));
+                sections
+            }
         }
     }
 
@@ -321,6 +333,7 @@ impl Journal {
             row.first_case = stats.first_case;
             row.tried = stats.fired.clone().into_iter().collect();
             let actions = profile.actions_at(&stats.event, stats.while_starting).into_iter();
+            let actions = actions.map(|(action, hits_all)| action_label(&action, hits_all));
             row.untried = actions.filter(|it| !stats.fired.contains_key(it)).collect();
             row
         });
@@ -369,9 +382,12 @@ impl Journal {
             return lines;
         }
         let events = count(coverage.events.len() as u64, "event");
-        lines.push(format!(
-            "{events} seen; {tried} of {pairs} possible faults at those events tried"
-        ));
+        lines.push(match self.fault_points() {
+            Some(points) => format!("{events} seen; {}", points.sentence(self.wall_ms, duration)),
+            None => {
+                format!("{events} seen; {tried} of {pairs} possible faults at those events tried")
+            }
+        });
         let crashes = &self.knowledge.crash_states;
         lines.extend(
             (crashes.counts.tried > 0)
@@ -488,7 +504,7 @@ impl Journal {
         if self.subject.build.is_none()
             && (exploration.is_some() || self.new_findings().next().is_none())
         {
-            for (heading, lines) in self.scope_sections() {
+            for (heading, lines) in self.scope_sections(SHOWN_LINES_MAX) {
                 text += &format!("\n{heading}:\n");
                 text.extend(lines.iter().map(|it| format!("  {}\n", harmless_sentence(it))));
             }
@@ -520,7 +536,7 @@ impl Journal {
             json!({ "id": it.id, "state": state, "first_seen": it.first, "last_seen": it.last })
         }));
         json!({
-            "earlier_findings": absent, "origin": self.origin,
+            "earlier_findings": absent, "origin": self.origin, "fault_points": self.fault_points(),
             "exploration": self.knowledge.exploration, "code_coverage": self.code_coverage,
             "known": known, "log_lines": self.log_lines(), "rows": self.knowledge.rows,
             "target": self.subject.system, "seed": self.seed, "shard": self.subject.shard.to_string(),
@@ -557,7 +573,8 @@ impl Journal {
             })
             .collect();
         page.known.extend(self.remarks().map(|line| (line, Vec::new())));
-        (page.scope, page.has_earlier_hunts) = (self.scope_sections(), self.earlier.is_some());
+        (page.scope, page.has_earlier_hunts) =
+            (self.scope_sections(POINTS_ON_PAGE_MAX), self.earlier.is_some());
         page.scope.extend(self.code_coverage.iter().flat_map(|it| it.sections(self.tally.cases)));
         // An exploration has no `--corpus` for the page to suggest.
         page.has_earlier_hunts |= self.knowledge.exploration.is_some();

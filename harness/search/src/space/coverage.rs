@@ -84,6 +84,11 @@ impl Coverage {
         Some(self.watched_ms / stats.bursts.max(1)).filter(|ms| comes_by_itself && *ms <= 1000)
     }
 
+    pub(crate) fn is_in_most_cases(&self, event: &Event, while_starting: bool) -> bool {
+        let stats = self.events.get(&event.in_step(while_starting));
+        stats.is_some_and(|it| 10 * it.cases >= 9 * self.cases)
+    }
+
     pub(crate) fn count_armed(&mut self, step: &EventStep) {
         if let Some(stats) = self.events.get_mut(&step.event.in_step(step.while_starting)) {
             *stats.armed.entry(action_label(&step.action, step.hits_all)).or_default() += 1;

@@ -1,6 +1,5 @@
 //! What calibration finds out about a system, and the faults that follow from it. Pure.
 
-use super::coverage::action_label;
 use harness_case::TestCase;
 use harness_case::backends::not_injected;
 use harness_config::exit::Failure;
@@ -264,10 +263,10 @@ impl Profile {
             }
     }
 
-    /// The basic actions that a hunt can try at an event, as its coverage names them.
-    pub(crate) fn actions_at(&self, event: &Event, while_starting: bool) -> Vec<String> {
+    /// The basic actions that a hunt can try at an event, and whether each hits all nodes.
+    pub(crate) fn actions_at(&self, event: &Event, while_starting: bool) -> Vec<(Action, bool)> {
         let pause = if event.is_of_file() { Action::Hold } else { Action::Pause };
-        let mut labels = Vec::new();
+        let mut actions = Vec::new();
         for action in [
             Action::Kill,
             Action::Isolate(None),
@@ -288,10 +287,10 @@ impl Profile {
                     && has_nodes
                     && self.supports_at(event, while_starting, &action, hits_all)
                 {
-                    labels.push(action_label(&action, hits_all));
+                    actions.push((action.clone(), hits_all));
                 }
             }
         }
-        labels
+        actions
     }
 }

@@ -7,6 +7,7 @@
 use super::journal::Journal;
 use super::subject::Subject;
 use crate::findings::finding_record::{FindingRecord, join_records};
+use crate::strategies::WorkList;
 use crate::strategies::corpus::Corpus;
 use harness_config::exit::Failure;
 use harness_config::terminal::screen::{harmless, harmless_sentence};
@@ -18,6 +19,7 @@ use std::path::{Path, PathBuf};
 /// Format 1 differs only in the entries of a corpus, which are migrated as they are read.
 const FORMAT: u32 = 2;
 const SUFFIX: &str = ".corpus.json";
+const LIST_SUFFIX: &str = ".points.json";
 const RECORD_SUFFIX: &str = ".findings.json";
 
 /// More than the largest corpus takes.
@@ -106,6 +108,23 @@ impl CorpusDirectory {
     pub fn write_findings(&self, journal: &Journal) -> Result<(), Failure> {
         let (system, findings) = (self.system.clone(), journal.updated_records());
         self.write_file(RECORD_SUFFIX, &RecordFile { format: FORMAT, system, findings })
+    }
+
+    /// Adds the stored work lists of this test, and returns a note for each that was skipped.
+    pub(crate) fn read_work_lists(&self, list: &mut WorkList) -> Vec<String> {
+        let import = |file: PathBuf| {
+            let stored = self.read_file::<CorpusFile<WorkList>>(&file);
+            let why = stored.map(|it| list.import(&it.corpus)).err()?;
+            Some(harmless_sentence(&format!("the work list {} was skipped: {why}", file.display())))
+        };
+        self.files(&self.prefix, LIST_SUFFIX).into_iter().filter_map(import).collect()
+    }
+
+    pub(crate) fn write_work_list(&self, corpus: &WorkList) -> Result<(), Failure> {
+        self.write_file(
+            LIST_SUFFIX,
+            &CorpusFile { format: FORMAT, system: self.system.clone(), corpus },
+        )
     }
 
     /// All files as one corpus, and a note for each that was skipped.

@@ -10,12 +10,13 @@ use crate::analysis::observation::Observation;
 use crate::analysis::ordinary_lines::OrdinaryLines;
 use crate::analysis::suspicious::SuspiciousLines;
 use crate::execution::runner::Phase;
+use crate::execution::scheduler::Account;
 use crate::findings::finding::{Finding, remove_run, store_of};
 use crate::findings::finding_record::{FindingRecord, join_records};
 use crate::findings::known::Listed;
 use crate::space::coverage::add_counts;
 use crate::state::tally::Tally;
-use crate::strategies::Knowledge;
+use crate::strategies::{DISCOVERY, Knowledge};
 use checkers_core::reason::Reason;
 use checkers_core::verdict::unknown_reasons;
 use harness_config::exit::Failure;
@@ -262,9 +263,15 @@ impl Journal {
         runs.iter().filter(is_unused).for_each(|run| remove_run(directory, run));
     }
 
-    /// The cases that were checked to their end.
+    /// The cases that were checked to their end, except those that only looked for events.
     pub(crate) fn conclusive_cases(&self) -> u64 {
-        self.tally.valid + self.otherwise_passed
+        let discovery = self.discovery();
+        let passed = discovery.cases.saturating_sub(discovery.failed + discovery.inconclusive);
+        self.tally.valid.saturating_sub(passed) + self.otherwise_passed
+    }
+
+    pub(crate) fn discovery(&self) -> Account {
+        self.knowledge.rows.0.get(DISCOVERY).copied().unwrap_or_default()
     }
 
     /// Says whether the warning is new.
@@ -303,6 +310,7 @@ impl Journal {
         }
         self.knowledge.coverage.merge(other.knowledge.coverage);
         add_counts(&mut self.knowledge.rows.0, other.knowledge.rows.0);
+        self.knowledge.work_list.merge(other.knowledge.work_list);
         self.knowledge.corpus.merge(other.knowledge.corpus);
         self.knowledge.crash_states.counts += other.knowledge.crash_states.counts;
         self.knowledge.crash_states.model = other.knowledge.crash_states.model;

@@ -14,6 +14,7 @@ use crate::space::coverage::Coverage;
 use crate::space::profile::Profile;
 use crate::strategies::corpus::Corpus;
 use grammar::{CrashKnowledge, Grammar};
+pub(crate) use grammar::{DISCOVERY, Progress, WorkList};
 use harness_case::{CaseDraft, TestCase};
 use harness_config::PartialSpec;
 use harness_config::exit::Failure;
@@ -55,6 +56,8 @@ pub struct Knowledge {
     pub(crate) corpus: Corpus,
     #[serde(default)]
     pub(crate) rows: Scheduler,
+    #[serde(default)]
+    pub(crate) work_list: WorkList,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) exploration: Option<explore::Exploration>,
     /// Whether the hunt has `--corpus`.

@@ -27,6 +27,15 @@ fn is_degradation(action: &Action) -> bool {
     !action.stops_node() && !action.is(|it| it.is_script || registry::verb(it.class).is_some())
 }
 
+/// The action of a value of `--faults`.
+pub(super) fn action_of(name: &str, roster: &Roster) -> Option<Action> {
+    match name {
+        _ if roster.commands.contains_key(name) => Some(Action::Command(name.to_owned())),
+        _ if name == Action::Wipe.name() => Some(Action::Wipe),
+        _ => registry::find(name).map(Action::named),
+    }
+}
+
 impl Actions {
     pub(super) fn new(stream: &mut Stream, profile: &Profile, avoided: &[Cause]) -> Self {
         let is_wanted = |name: &str| !Cause::new(name, false).includes_any(avoided);
@@ -96,11 +105,7 @@ impl Actions {
         roster: &Roster,
     ) -> Option<Action> {
         let stream = &mut picker.stream;
-        let action_of = |name: &String| match name.as_str() {
-            _ if roster.commands.contains_key(name) => Some(Action::Command(name.clone())),
-            name if name == Action::Wipe.name() => Some(Action::Wipe),
-            name => registry::find(name).map(Action::named),
-        };
+        let action_of = |name: &String| action_of(name, roster);
         if self.named.is_none()
             && matches!(effect, Effect::Named | Effect::Degradation | Effect::Interception)
         {

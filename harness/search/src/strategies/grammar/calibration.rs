@@ -21,7 +21,7 @@ const PROFILE_MS: u64 = 2500;
 const VALUE_BYTES: [u32; 2] = [16 << 10, 1 << 10];
 
 impl Grammar {
-    fn calibration_draft(&self, steps: &[StepKind]) -> CaseDraft {
+    pub(super) fn calibration_draft(&self, steps: &[StepKind]) -> CaseDraft {
         let mut draft = self.base.clone();
         draft.spec.rate = draft.spec.rate.or(Some(self.scaled(200)));
         self.set_steps(&mut draft.spec, steps, &self.roster, FAILOVER_MS_MAX);

@@ -116,12 +116,14 @@ dimensions! {
         /// The clients stop with the last fault, so that nothing overwrites what it has lost.
         ClientsStop = 1,
     }
+    #[derive(serde::Serialize, serde::Deserialize)]
     Load {
         /// Requests take most of the CPU time, so there are few except around the faults.
         Bursts = 7,
         Steady = 1,
         Heavy = 0,
     }
+    #[derive(serde::Serialize, serde::Deserialize)]
     Data {
         /// Clients contend for a few keys.
         Hot = 3,
@@ -133,6 +135,8 @@ dimensions! {
         ShortLived = 1,
         /// Many keys and large values, for flushes, compactions and new log files.
         Bulk = 0,
+        /// Many short-lived keys, so that old files hold values that nothing overwrites.
+        Growing = 0,
     }
     /// The last step.
     Ending {

@@ -9,15 +9,22 @@
 mod actions;
 mod calibration;
 mod dimensions;
+mod discovery;
 mod events;
 mod recording;
 mod rows;
 mod settings;
+mod shares;
+mod sweep;
 #[cfg(test)]
 mod tests;
+mod witness;
+mod work_list;
 mod writer;
 
 pub(crate) use recording::CrashKnowledge;
+pub(crate) use rows::DISCOVERY;
+pub(crate) use work_list::{Progress, WorkList};
 
 use super::{Knowledge, Measure, Proposal, Strategy};
 use crate::analysis::observation::Observation;
@@ -33,12 +40,14 @@ use harness_config::{CaseSpec, PartialSpec};
 use harness_run::verdict::run_checks;
 use nemesis::registry;
 use nemesis::scenario::Roster;
-use nemesis::scenario::step::{Action, StepKind, Target};
+use nemesis::scenario::step::StepKind;
 use rows::{Form, PLAN, ROWS, Row};
 use std::time::Duration;
 use targets_core::seed::Seed;
 use targets_systems::catalogue::Interface;
-use writer::{STEPS_MAX, Writer};
+use witness::{Configuration, Witness};
+use work_list::{Assignment, Point};
+use writer::Writer;
 
 /// What `--time` leaves beyond the steps. It ends a case whose steps wait for a leader in vain.
 const SPARE_MS: u64 = 15_000;
@@ -54,6 +63,7 @@ pub(super) struct Grammar {
     /// What all cases have in common.
     base: CaseDraft,
     roster: Roster,
+    has_replicas: bool,
     is_simulated: bool,
     admission: Admission,
     /// The user's `--faults`, `--run-time` and `--crash-states`.
@@ -77,9 +87,7 @@ impl Grammar {
             |row: &&Row| match (name, ["recording", "power-failures"].contains(&row.name)) {
                 ("crash-states", is_of_crash_states) => is_of_crash_states,
                 ("guided", is_of_crash_states) => !is_of_crash_states,
-                ("events", _) => {
-                    ["single", "write-path", "recovery", "volume", "plan"].contains(&row.name)
-                }
+                ("events", _) => [DISCOVERY, "work-list", "volume", "plan"].contains(&row.name),
                 _ => true,
             };
         let suits_system = |row: &&Row| {
@@ -101,6 +109,7 @@ impl Grammar {
             uses_bursts: true,
             uses_events: true,
             roster: case.roster(),
+            has_replicas: shares::has_replicas(case),
             is_simulated: case.is_simulated(),
             admission: Admission::new(base, case, given)?,
             faults,
@@ -136,26 +145,66 @@ impl Grammar {
         knowledge: &mut Knowledge,
         avoided: &[Cause],
     ) -> Option<Result<TestCase, Failure>> {
-        let Knowledge { profile, coverage, crash_states, corpus, rows, free_bytes, .. } = knowledge;
+        let Knowledge {
+            profile, coverage, crash_states, corpus, rows, free_bytes, work_list, ..
+        } = knowledge;
         let profile = profile.as_ref().expect("calibration comes first");
         let mut picker = Picker::new(seed.stream("grammar"), row.form == Form::UniformSteps);
         let (load, data) = (picker.fill(row.load), picker.fill(row.data));
         let load = if load == Load::Bursts && !self.uses_bursts { Load::Steady } else { load };
-        // Nodes that others use are not loaded on purpose.
-        (!profile.is_exclusive || load != Load::Heavy && data != Data::Bulk).then_some(())?;
         let parent = match row.form {
             Form::Mutation => Some(picker.stream.pick(&corpus.entries)?),
             _ => None,
         };
-        let case = match self.draw_settings(
-            parent.map_or(seed, |it| Seed(it.seed)),
-            load,
-            data,
-            profile,
-        ) {
-            Ok(case) => case,
-            failure => return Some(failure),
+        let drawn =
+            Configuration { seed: parent.map_or(seed.0, |it| it.seed), load, data, extreme: None };
+        let (mut configuration, mut points, mut load_ms) = (Some(drawn), Vec::new(), None);
+        match row.form {
+            Form::Discovery => {
+                (self.uses_events && !profile.is_exclusive && !profile.faults.is_empty())
+                    .then_some(())?;
+                (configuration, load_ms) =
+                    Some(work_list.next_discovery(drawn, &mut picker.stream)).unzip();
+            }
+            Form::Sweep => {
+                points = work_list.next_points(profile, avoided, &mut picker.stream);
+                let first: &Point = points.first()?;
+                // A point may behave differently under other settings, if its event occurs there.
+                let witness = first.witness().filter(|it| {
+                    !first.is_repeated || !coverage.is_in_most_cases(&it.event, it.while_starting)
+                });
+                configuration = witness.map_or(configuration, |it| it.configuration);
+                if witness.is_none() {
+                    points.retain(|it| {
+                        it.witness().is_none_or(|it| {
+                            coverage.is_in_most_cases(&it.event, it.while_starting)
+                        })
+                    });
+                }
+            }
+            Form::Recording if !picker.one_in(3) => {
+                let witness = work_list.draw_witness(&mut picker.stream);
+                configuration = witness.map_or(configuration, |it| it.configuration);
+                load_ms = witness.and_then(Witness::interval_ms).map(|ms| (2 * ms).min(SPARE_MS));
+            }
+            _ => {}
+        }
+        // Nodes that others use are not loaded on purpose.
+        let is_heavy = |it: Configuration| {
+            it.load == Load::Heavy || matches!(it.data, Data::Bulk | Data::Growing)
         };
+        (!profile.is_exclusive || !configuration.is_some_and(is_heavy)).then_some(())?;
+        let of_calibration = || self.admission.admit(self.calibration_draft(&[]));
+        let mut assignment = Assignment {
+            configuration,
+            points: Vec::new(),
+            is_discovery: row.form == Form::Discovery,
+        };
+        let case =
+            match configuration.map_or_else(of_calibration, |it| self.draw_settings(it, profile)) {
+                Ok(case) => case,
+                failure => return Some(failure),
+            };
         let (mut draft, mut writer) =
             (case.draft(), Writer::new(picker, &case, (profile, coverage), avoided));
         let limits = self
@@ -175,6 +224,15 @@ impl Grammar {
                 #[cfg(test)]
                 tests::note_drawn(&writer.choices, (load, data, aftermath, ending));
             }
+            Form::Discovery => writer.wait(self.run_time_ms.or(load_ms)?),
+            Form::Sweep => {
+                let usual_ms = if rows.has_verdict() { 2 * length_ms } else { length_ms / 2 };
+                let length_ms = self.run_time_ms.unwrap_or(usual_ms);
+                for point in writer.sweep(&points, work_list, length_ms)? {
+                    let event = point.witness().map(|it| it.event.in_step(it.while_starting));
+                    assignment.points.push((point.name.clone(), event));
+                }
+            }
             Form::Mutation => mutate(&mut writer, parent?, row)?,
             Form::Contention => {
                 // A short hunt must not consist of cases without faults.
@@ -184,7 +242,7 @@ impl Grammar {
             Form::Recording => {
                 crash_states.record(&case, &mut writer, &mut draft.spec)?;
                 draft.spec.crash_states = self.crash_states.or(draft.spec.crash_states);
-                writer.wait(self.run_time_ms.unwrap_or(drawn_ms / 5));
+                writer.wait(self.run_time_ms.or(load_ms).unwrap_or(drawn_ms / 5));
             }
             Form::Plan => self.plan(&mut writer, &mut draft.spec),
         }
@@ -193,12 +251,18 @@ impl Grammar {
             let events = writer.steps.iter().filter_map(StepKind::event_step);
             let waits_ms: u64 =
                 events.map(|it| if it.is_in_background { it.hold_ms } else { it.within_ms }).sum();
-            let expected_ms =
-                writer.now_ms + waits_ms + writer.choices.len() as u64 * profile.startup_ms;
+            let faults = (writer.choices.len() + assignment.points.len()) as u64;
+            let expected_ms = writer.now_ms + waits_ms + faults * profile.startup_ms;
             self.set_steps(&mut draft.spec, &writer.steps, &writer.roster, expected_ms);
         }
         draft.spec.seed = Some(seed.0);
-        Some(self.admission.admit_within(draft, *free_bytes))
+        let case = self.admission.admit_within(draft, *free_bytes);
+        work_list.discoveries += usize::from(assignment.is_discovery);
+        match &case {
+            Ok(_) => _ = work_list.assignments.insert(seed.0, assignment),
+            Err(_) => assignment.points.iter().for_each(|it| work_list.count_miss(&it.0)),
+        }
+        Some(case)
     }
 
     fn plan(&self, writer: &mut Writer<'_>, spec: &mut CaseSpec) {
@@ -237,27 +301,7 @@ impl Grammar {
 fn mutate<'a>(writer: &mut Writer<'a>, parent: &'a Entry, row: &Row) -> Option<()> {
     writer.only_events = &parent.events;
     writer.fill_slots(row.faults);
-    let (roster, longest_ms) = (writer.roster.clone(), writer.longest_ms.min(2 * SPARE_MS));
-    for step in parent.steps.iter().take(STEPS_MAX).filter_map(|it| StepKind::parse(it, &roster)) {
-        match step {
-            _ if writer.now_ms > longest_ms => break,
-            StepKind::Wait { ms } => writer.wait(ms.min(longest_ms)),
-            StepKind::Heal => writer.heal(true),
-            // The name of a fault with parameters is only a label, which admission cannot trust.
-            StepKind::Inject { action, target, length_ms }
-                if !matches!(action, Action::Exact(..)) =>
-            {
-                let length_ms = length_ms.map(|ms| ms.min(longest_ms));
-                let variants = [target, Target::OneOf(roster.victims())]
-                    .map(|target| StepKind::Inject { action: action.clone(), target, length_ms });
-                if let Some(step) = variants.into_iter().find(|it| writer.admit(it).is_some()) {
-                    writer.wait(0);
-                    writer.append_fault(step);
-                }
-            }
-            _ => {}
-        }
-    }
+    writer.replay(&parent.steps, false);
     writer.heal(true);
     writer.wait(0);
     writer.steps.iter().any(|it| matches!(it, StepKind::Inject { .. })).then_some(())
@@ -281,8 +325,7 @@ impl Strategy for Grammar {
             .rows
             .iter()
             .filter(|it| !needs_plan && (it.form != Form::Mutation || knowledge.uses_corpus));
-        let shares =
-            shares.map(|row| (row.name, row.shares[usize::from(profile.victims > 1)], *row));
+        let shares = shares.map(|row| (row.name, self.share_of(row, profile, knowledge), *row));
         let mut stream = seed.stream("draws");
         // A cause may also trigger another bug, so a few cases do not avoid it.
         let avoided = if stream.below(10) == 0 { &[] } else { known };
@@ -293,6 +336,8 @@ impl Strategy for Grammar {
             });
             knowledge.rows.take_turn(row.name, case.is_some());
             if let Some(case) = case {
+                let boost = self.boost_of(row, knowledge);
+                knowledge.rows.boost_turn(row.name, boost);
                 return Ok(Proposal { case, row: Some(row.name) });
             }
         }
@@ -303,6 +348,7 @@ impl Strategy for Grammar {
 
     fn observe(&self, seen: &Observation, knowledge: &mut Knowledge) {
         knowledge.crash_states.add(seen);
+        knowledge.work_list.observe(seen, self.uses_events);
         if seen.tried.events > 0 && seen.case.spec.events {
             knowledge.coverage.add(&seen.events.events, &seen.steps, seen.main_ms);
         }

@@ -18,7 +18,7 @@ use super::dimensions::{Data, Effect, Ending, Load, Span, Trigger, Victim};
 
 pub(super) struct Row {
     pub(super) name: &'static str,
-    /// Its share of the CPU time for a single node, and for a cluster.
+    /// Its share of the CPU time without a replicated role, and with one.
     pub(super) shares: [u64; 2],
     pub(super) form: Form,
     /// A group of faults, which is repeated until the case is long enough.
@@ -30,6 +30,10 @@ pub(super) struct Row {
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Form {
+    /// A run without faults, which looks for more kinds of event.
+    Discovery,
+    /// It tries points of the work list.
+    Sweep,
     Steps,
     /// Its holes ignore the weights, so that every combination of values has a chance.
     UniformSteps,
@@ -94,8 +98,9 @@ impl Row {
 
     /// Whether it is about the rare events of real files, such as those of a recovery.
     pub(super) fn needs_files(&self) -> bool {
-        self.form == Form::Steps
-            && self.faults.iter().any(|it| matches!(it.trigger, [BackgroundEvent | RareEvent]))
+        self.form == Form::Discovery
+            || self.form == Form::Steps
+                && self.faults.iter().any(|it| matches!(it.trigger, [BackgroundEvent | RareEvent]))
     }
 
     /// Whether `--strategy NAME,-PART` disables it. Some parts are names of earlier releases.
@@ -104,6 +109,7 @@ impl Row {
             "chains" => self.faults.iter().map(|it| it.count.1).sum::<u64>() > 1,
             "patterns" => self.faults.iter().filter(|it| !it.effect.is_empty()).count() > 1,
             "feedback" => self.form == Form::Mutation,
+            "single" | "write-path" | "recovery" | "errors" => self.form == Form::Sweep,
             _ => self.name == part,
         }
     }
@@ -116,33 +122,26 @@ const ANY_FAULT: Slot = slot(&[], SOON, &[], &[], &[]);
 const CRASH_AT_RARE_EVENT: Slot =
     slot(&[BackgroundEvent], &[Instant, Brief], &[Crash], &[Any], &[Instant]);
 
+pub(crate) const DISCOVERY: &str = "discovery";
+
 pub(super) const PLAN: Row = row("plan", [1, 1], &[]).under(STEADY, &[]).in_form(Form::Plan);
 
 #[rustfmt::skip]
 pub(super) const ROWS: &[Row] = &[
+    row(DISCOVERY, [2, 1], &[]).under(STEADY, &[Data::Growing, Data::Growing, Data::Bulk])
+        .in_form(Form::Discovery),
+    row("work-list", [20, 8], &[]).in_form(Form::Sweep),
     row("chains", [4, 24], &[
         at_once(&[Degradation], &[Leader, Any], &[Throughout]).times(0, 2),
         ANY_FAULT.times(1, 3),
         slot(&[Overlap, Recovery], SOON, &[Outage], &[Leader], &[Failover]).times(0, 1),
     ]),
-    row("single", [1, 1], &[at_once(&[], &[], &[])]),
     row("uniform", [3, 2], &[slot(&[], &[], &[], &[], &[]).times(1, 3)])
         .in_form(Form::UniformSteps),
-    row("write-path", [8, 3], &[
-        slot(&[FrequentEvent], &[Brief], &[Crash, Crash, Outage], &[Leader, Any, All], &[]),
-    ]),
     row("contexts", [2, 3], &[
         slot(&[EventInContext], SOON, &[Crash, Stall, Error], &[Any], &[]).times(1, 2),
         at_once(&[Outage], &[], &[Failover]),
     ]),
-    // A recovery begins again after each crash, and gets one event further.
-    row("recovery", [6, 2], &[CRASH_AT_RARE_EVENT.times(1, 12), at_once(&[Crash], &[], &[])])
-        .under(STEADY, &[]),
-    row("errors", [3, 2], &[
-        slot(&[FrequentEvent, FrequentEvent, BackgroundEvent], &[Instant, Brief, Failover],
-            &[Error], ONE_NODE, &[Instant, Instant, Failover, Seconds, Throughout]),
-        ANY_FAULT.times(0, 1),
-    ]).under(&[], &[Data::Wide, Data::ShortLived]),
     row("stalls", [0, 8], &[slot(&[FrequentEvent], &[Instant], &[Stall], ONE_NODE, &[Timeout])]),
     row("power-failures", [3, 2], &[
         slot(&[BackgroundEvent], &[Brief], &[TornCrash], &[Any, All], &[Brief]).times(0, 4),

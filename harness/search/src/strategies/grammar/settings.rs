@@ -2,6 +2,7 @@
 
 use super::Grammar;
 use super::dimensions::{Data, Load};
+use super::witness::{Configuration, Extreme};
 use crate::space::profile::Profile;
 use crate::strategies::swarm::{self, weighted};
 use harness_case::{CaseDraft, TestCase};
@@ -17,12 +18,11 @@ impl Grammar {
     /// A case without faults. The seed alone decides its workload and its system's settings.
     pub(super) fn draw_settings(
         &self,
-        seed: Seed,
-        load: Load,
-        data: Data,
+        Configuration { seed, load, data, extreme }: Configuration,
         profile: &Profile,
     ) -> Result<TestCase, Failure> {
-        let (case, mut stream) = (self.draw_system(seed)?, seed.stream("load"));
+        let (case, mut stream) =
+            (self.draw_system(Seed(seed), extreme)?, Seed(seed).stream("load"));
         let mut loaded = case.draft();
         self.draw_load(&mut loaded.spec, load, &mut stream);
         // Clients that wait for a node that is away observe nothing.
@@ -33,6 +33,7 @@ impl Grammar {
         if let Some(shortest_ms) = profile.slowest_operation_ms.map(|ms| (8 * ms).max(200))
             && shortest_ms < usual_ms
             && load != Load::Heavy
+            && extreme.is_none()
             && !profile.is_exclusive
             && has_cheap_clients(&case)
         {
@@ -41,18 +42,25 @@ impl Grammar {
         }
         let mut shaped = loaded.clone();
         draw_data(&mut shaped.spec, &case, data, profile, &mut stream);
+        if let Some(extreme) = extreme {
+            let largest = profile
+                .value_bytes_max
+                .filter(|_| extreme.has_large_values() && case.supports_value_size());
+            shaped.spec.value_size = largest.map(|bytes| (bytes / 16, bytes));
+            shaped.spec.rate = Some(self.scaled(if load == Load::Heavy { 1000 } else { 200 }));
+        }
         // A workload may need more keys or other operations.
         self.admission.admit(shaped).or_else(|_| self.admission.admit(loaded))
     }
 
-    fn draw_system(&self, seed: Seed) -> Result<TestCase, Failure> {
+    fn draw_system(&self, seed: Seed, extreme: Option<Extreme>) -> Result<TestCase, Failure> {
         let (CaseDraft { system, mut spec }, mut stream) =
             (self.base.clone(), seed.stream("system"));
         spec.seed = Some(seed.0);
         let mut sizes = system.node_counts();
         if let Some(file) = system.configuration.map(|it| &it.description) {
             for (name, values) in file.settings() {
-                if let Some(value) = stream.pick(&values) {
+                if let Some(value) = extreme.map_or(stream.pick(&values), |it| it.choose(&values)) {
                     spec.vary.entry(name).or_insert_with(|| value.clone());
                 }
             }
@@ -71,7 +79,7 @@ impl Grammar {
         spec.nodes = stream.pick(&sizes).copied().unwrap_or(spec.nodes);
         // The first workload shows most, and another one may not take its flags.
         let mut others = that_fit(system.target);
-        others.retain(|it| it.name != spec.workload);
+        others.retain(|it| it.name != spec.workload && extreme.is_none());
         let other = stream.pick(&others).filter(|_| stream.below(3) == 0).and_then(|it| {
             let spec = CaseSpec { workload: it.name.to_owned(), ..spec.clone() };
             self.admission.admit(CaseDraft { system, spec }).ok()
@@ -109,14 +117,17 @@ fn draw_data(
         let (fewest, most) = match data {
             Data::Hot | Data::ShortLived => (1, 7),
             Data::OneKey => (1, 1),
-            Data::Wide => (8, 60),
+            Data::Wide | Data::Growing => (8, 60),
             Data::Bulk => (64, 500),
         };
         spec.keys = Some(stream.spread(fewest, most) as u32);
     }
-    if data == Data::ShortLived && workload.has(WorkloadOption::OPS_PER_KEY.name) {
+    if matches!(data, Data::ShortLived | Data::Growing)
+        && workload.has(WorkloadOption::OPS_PER_KEY.name)
+    {
         // Each key needs a final read, so a heavy load must not retire too many.
-        let fewest = (stream.spread(2, 30) as u32).max(spec.rate.unwrap_or(0) / 200);
+        let most = if data == Data::Growing { 3 } else { 30 };
+        let fewest = (stream.spread(2, most) as u32).max(spec.rate.unwrap_or(0) / 200);
         spec.ops_per_key = (fewest, 2 * fewest);
     }
     if workload.has("mix") {

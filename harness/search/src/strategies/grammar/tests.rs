@@ -5,15 +5,20 @@ use super::writer::Choice;
 use super::{
     CaseDraft, Cause, Form, Grammar, Knowledge, PartialSpec, Profile, ROWS, Seed, Strategy,
 };
+use super::{Proposal, WorkList};
+use crate::analysis::observation::Observation;
 use crate::strategies::corpus::Corpus;
 use harness_case::TestCase;
 use harness_config::system_file::SystemUnderTest;
+use harness_run::executor::outcome::CaseOutcome;
 use harness_run::trial::events::EventsFile;
+use harness_run::verdict::injected::TimedStep;
 use nemesis::scenario::Scenario;
 use serde_json::json;
 use std::cell::RefCell;
 use std::collections::BTreeSet;
 use std::fmt::Debug;
+use targets_core::events::{Event, EventCount};
 
 const SYSTEM: &str = "[system]\nname = 'kv'\nstart = './kv'\nnodes = 3\n\
                       [client]\netcd = 'http://{ip}:2379'\nfunctions = ['read', 'write', 'cas']\n\
@@ -73,7 +78,13 @@ fn calibrated(flags: &str) -> (Grammar, Knowledge) {
 }
 
 fn cases((grammar, mut knowledge): (Grammar, Knowledge), known: &[Cause]) -> Vec<TestCase> {
-    (0..200).map(|seed| grammar.propose(Seed(seed), &mut knowledge, known).unwrap().case).collect()
+    let propose = |seed| {
+        let proposal = grammar.propose(Seed(seed), &mut knowledge, known).unwrap();
+        let seen = play(proposal);
+        knowledge.work_list.observe(&seen, true);
+        seen.case.clone()
+    };
+    (0..200).map(propose).collect()
 }
 
 fn faults_of(cases: &[TestCase]) -> Vec<String> {
@@ -162,6 +173,92 @@ fn a_default_hunt_draws_each_form_of_step_and_its_text_parses_back() {
     ] {
         assert!(regex::Regex::new(form).unwrap().is_match(&text), "{form}");
     }
+}
+
+/// A passing run of a store that merges files only under large values. It never has the sync of
+/// the file `gone` again.
+fn play(Proposal { case, row }: Proposal) -> Observation {
+    let has_event = |event: &Event| match event.to_string().rsplit(' ').next() {
+        Some("merged") => case.spec.value_size.is_some_and(|it| it.1 == 16 << 10),
+        path => path == Some("wal"),
+    };
+    let mut seen = Observation::without_history(case.clone(), CaseOutcome::Valid);
+    (seen.row, seen.main_ms, seen.cost_us) = (row, 4000, 1000);
+    for kind in case.scenarios().into_iter().flat_map(Scenario::into_steps) {
+        let Some(fault) = kind.action().map(|it| it.0.name().to_owned()) else { continue };
+        if kind.event_step().is_none_or(|it| has_event(&it.event)) {
+            seen.steps.push(TimedStep::new(&fault, kind, 0, 0));
+            seen.tried.faults.insert(fault, 1);
+        }
+    }
+    let events = ["wal", "merged", "gone"].map(sync_of).into_iter();
+    seen.events.events.extend(events.filter(|it| {
+        has_event(&it.event) || row == Some("discovery") && it.event == sync_of("gone").event
+    }));
+    seen
+}
+
+fn sync_of(path: &str) -> EventCount {
+    let event = json!({"kind": "file", "is_after": false, "operation": "fsync", "path": path});
+    let count = json!({"event": event, "while_starting": false, "times": 8, "bursts": 4});
+    serde_json::from_value(count).unwrap()
+}
+
+#[test]
+fn every_point_is_tried_under_its_own_configuration_or_is_listed_as_unreachable() {
+    for first_seed in [0, 1000, 2000] {
+        let (grammar, mut knowledge) = calibrated("--nodes 1");
+        for seed in first_seed..first_seed + 60 {
+            let proposal = grammar.propose(Seed(seed), &mut knowledge, &[]).unwrap();
+            let seen = play(proposal);
+            knowledge.rows.count_case(&seen);
+            grammar.observe(&seen, &mut knowledge);
+        }
+        let profile = knowledge.profile.as_ref().unwrap();
+        let progress = knowledge.work_list.progress(profile).unwrap();
+        // Three events have three actions at each of two occurrences.
+        assert_eq!(
+            (progress.total, progress.tried),
+            (18 + profile.faults.len(), progress.total - 6),
+            "{progress:?}"
+        );
+        assert!(
+            progress.remaining.is_empty()
+                && progress.unreachable.iter().all(|it| it.contains("gone")),
+            "{progress:?}"
+        );
+
+        let mut next_night = WorkList::default();
+        next_night.import(&serde_json::from_value(json!(knowledge.work_list)).unwrap());
+        let progress = next_night.progress(profile).unwrap();
+        assert!(
+            progress.tried == 0
+                && progress.remaining.contains(&"before fsync merged: fail".to_owned())
+        );
+    }
+}
+
+#[test]
+fn shards_begin_with_different_points() {
+    let profile = calibrated("").1.profile.unwrap();
+    let [first, second] = ["1/2", "2/2"].map(|shard| {
+        let mut list = WorkList::default();
+        list.shard = shard.parse().ok();
+        let points = list.next_points(&profile, &[], &mut Seed(1).stream("points"));
+        BTreeSet::from_iter(points.into_iter().take(5).map(|it| it.name))
+    });
+    assert!(first.len() == 5 && first.is_disjoint(&second));
+}
+
+#[test]
+fn endless_file_names_fill_a_bounded_list() {
+    let (grammar, mut knowledge) = calibrated("--nodes 1");
+    let mut seen =
+        Observation::without_history(grammar.base.clone().resolve().unwrap(), CaseOutcome::Valid);
+    seen.events.events.extend((0..1500).map(|number| sync_of(&number.to_string())));
+    grammar.observe(&seen, &mut knowledge);
+    assert_eq!(knowledge.work_list.witnesses.len(), 1000);
+    assert!(knowledge.work_list.progress(&knowledge.profile.unwrap()).unwrap().is_truncated);
 }
 
 #[test]

@@ -194,15 +194,24 @@ impl<'a> Writer<'a> {
             {
                 choice.length = Span::Brief;
             }
-            let step = self.step_of(choice, action)?;
-            self.admit(&step)?;
-            self.append(choice, step);
-            Some(())
+            self.append_action(choice, action)
         })
     }
 
+    /// Nothing if it is not admitted.
+    pub(super) fn append_action(&mut self, choice: Choice, action: Action) -> Option<()> {
+        let step = self.step_of(choice, action)?;
+        self.admit(&step)?;
+        self.append(choice, step);
+        Some(())
+    }
+
+    pub(super) fn has_files(&self) -> bool {
+        !self.case.runs_in_memory()
+    }
+
     fn step_of(&mut self, choice: Choice, mut action: Action) -> Option<StepKind> {
-        let has_files = !self.case.runs_in_memory();
+        let has_files = self.has_files();
         (has_files || choice.effect != Effect::TornCrash).then_some(())?;
         if has_files && action == Action::PowerOff(None) && self.picker.one_in(2) {
             action = torn_crash(&mut self.picker.stream);

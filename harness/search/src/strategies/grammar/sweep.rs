@@ -1,0 +1,180 @@
+//! Writes the steps that try several points of the work list in one run, whose data keeps aging.
+//! Pure.
+
+use super::actions::{action_of, torn_crash};
+use super::dimensions::{Aftermath, Effect, Ending, Span, Trigger, Victim};
+use super::rows::at_once;
+use super::witness::{Provocation, Witness};
+use super::work_list::{Point, WorkList};
+use super::writer::{Choice, STEPS_MAX, Writer};
+use crate::space::fault_admission::intercepts;
+use nemesis::scenario::step::{Action, EventStep, StepKind, Target};
+
+/// A case with more faults is slow to minimize.
+const POINTS_MAX: usize = 12;
+
+/// Each of these crashes lets the next start get one event further.
+const POINTS_PER_RESTART: usize = 3;
+
+/// Each fault changes what the remaining steps of a stored scenario produce.
+const POINTS_PER_SCENARIO: usize = 4;
+
+/// A node that survives an I/O error may handle it only after a back-off.
+const ERROR_HANDLING_MS: u64 = 1500;
+
+/// A stored scenario is cut after so long.
+const REPLAY_MS_MAX: u64 = 30_000;
+
+impl Writer<'_> {
+    /// Returns the points that it has written steps for. All have to suit one case.
+    pub(super) fn sweep<'p>(
+        &mut self,
+        points: &'p [Point],
+        list: &mut WorkList,
+        length_ms: u64,
+    ) -> Option<Vec<&'p Point>> {
+        let provocation = points.first()?.witness().map(|it| &it.provocation);
+        let (size, rounds) = match provocation {
+            Some(Provocation::Restart) => (POINTS_PER_RESTART, POINTS_MAX / POINTS_PER_RESTART),
+            Some(Provocation::Steps { .. }) => (POINTS_PER_SCENARIO, 1),
+            _ => (1, POINTS_MAX),
+        };
+        let mut written = Vec::new();
+        for round in points.chunks(size).take(rounds) {
+            let before = written.len();
+            for point in round {
+                match self.append_point(point) {
+                    Some(()) => written.push(point),
+                    None if self.avoided.is_empty() => list.count_miss(&point.name),
+                    None => {}
+                }
+            }
+            match provocation {
+                _ if written.len() == before => continue,
+                Some(Provocation::Restart) => {
+                    self.wait(self.longest_ms.min(500));
+                    self.fill_slots(&[at_once(&[Effect::Crash], &[Victim::Any], &[Span::Instant])]);
+                }
+                Some(Provocation::Steps { case, .. }) => {
+                    self.replay(list.scenarios.get(case).map_or(&[], Vec::as_slice), true);
+                }
+                _ => {}
+            }
+            self.heal(true);
+            if self.now_ms >= length_ms {
+                break;
+            }
+        }
+        written.first()?;
+        // The last crash shows what the nodes have stored, and is a fault even if no event comes.
+        let is_ended = provocation.is_some()
+            && [&[Effect::Crash], &[Effect::Outage], &[Effect::Named]].into_iter().any(|effect| {
+                self.write(&[at_once(effect, &[], &[])], 0, Aftermath::Rest, Ending::Plain)
+                    .is_some()
+            });
+        self.wait(if is_ended { 0 } else { 200 });
+        Some(written)
+    }
+
+    fn append_point(&mut self, point: &Point) -> Option<()> {
+        let Some((witness, step)) = &point.at_event else {
+            let action = action_of(&point.name, &self.roster)?;
+            let (effect, victim, length) = match action.is(intercepts) {
+                true => (Effect::Interception, Victim::All, Span::Seconds),
+                false => (Effect::Named, Victim::Leader, Span::Failover),
+            };
+            return [victim, Victim::Any, Victim::Follower].into_iter().find_map(|victim| {
+                let (trigger, delay) = (Trigger::Overlap, Span::Instant);
+                self.append_action(
+                    Choice { trigger, delay, effect, victim, length },
+                    action.clone(),
+                )
+            });
+        };
+        let step = self.with_timing(step.clone(), witness, point.is_repeated);
+        // A leader's operations decide what is acknowledged.
+        let prefers_leader =
+            self.profile.victims > 1 && !step.is_in_background && self.picker.one_in(2);
+        let targets = [Target::Leader, Target::OneOf(self.roster.victims()), Target::Follower];
+        let targets = targets.into_iter().skip(usize::from(!prefers_leader));
+        let mut variants =
+            targets.map(|target| StepKind::AtEvent(EventStep { target, ..step.clone() }));
+        let admitted = variants.find(|it| self.admit(it).is_some())?;
+        self.coverage.count_armed(&step);
+        if let Some(interval_ms) = witness.interval_ms() {
+            self.wait(0);
+            self.now_ms += interval_ms / 2;
+            self.append_fault(admitted);
+        } else {
+            self.steps.push(admitted);
+        }
+        Some(())
+    }
+
+    fn with_timing(
+        &mut self,
+        mut step: EventStep,
+        witness: &Witness,
+        is_repeated: bool,
+    ) -> EventStep {
+        let is_hold = step.action == Action::Hold;
+        step.hold_ms = self.draw_ms(if is_hold { Span::Failover } else { Span::Brief }).max(5);
+        let length_ms = match &step.action {
+            Action::FailOperation if is_repeated => {
+                self.picker.stream.spread(20, 4 * ERROR_HANDLING_MS)
+            }
+            Action::FailOperation => ERROR_HANDLING_MS,
+            action if action.stops_node() && (self.profile.victims == 1 || step.while_starting) => {
+                20
+            }
+            _ => self.draw_ms(Span::Failover),
+        };
+        step.length_ms = (!is_hold).then_some(length_ms.min(self.longest_ms));
+        if is_repeated && step.action == Action::PowerOff(None) && self.has_files() {
+            step.action = torn_crash(&mut self.picker.stream);
+        }
+        if let Some(interval_ms) = witness.interval_ms() {
+            // A restart empties the buffers whose overflow causes the event.
+            step.within_ms = (3 * interval_ms + self.failover_ms).min(self.longest_ms);
+            step.is_in_background = false;
+        }
+        step
+    }
+
+    /// Repeats the stored steps that this hunt allows.
+    pub(super) fn replay(&mut self, steps: &[String], includes_events: bool) {
+        let (roster, longest_ms) = (self.roster.clone(), self.longest_ms.min(REPLAY_MS_MAX));
+        for step in steps.iter().take(STEPS_MAX).filter_map(|it| StepKind::parse(it, &roster)) {
+            let variants = match step {
+                _ if self.now_ms > longest_ms => break,
+                StepKind::Wait { ms } => {
+                    self.wait(ms.min(longest_ms));
+                    continue;
+                }
+                StepKind::Heal => {
+                    self.heal(true);
+                    continue;
+                }
+                // The name of a fault with parameters is only a label, which cannot be trusted.
+                _ if matches!(step.action(), Some((Action::Exact(..), _))) => continue,
+                StepKind::Inject { action, target, length_ms } => {
+                    let length_ms = length_ms.map(|ms| ms.min(longest_ms));
+                    Vec::from([target, Target::OneOf(roster.victims())].map(|target| {
+                        StepKind::Inject { action: action.clone(), target, length_ms }
+                    }))
+                }
+                StepKind::AtEvent(mut step) if includes_events => {
+                    step.within_ms = step.within_ms.min(longest_ms);
+                    step.hold_ms = step.hold_ms.min(longest_ms);
+                    step.length_ms = step.length_ms.map(|ms| ms.min(longest_ms));
+                    vec![StepKind::AtEvent(step)]
+                }
+                _ => continue,
+            };
+            if let Some(step) = variants.into_iter().find(|it| self.admit(it).is_some()) {
+                self.wait(0);
+                self.append_fault(step);
+            }
+        }
+    }
+}

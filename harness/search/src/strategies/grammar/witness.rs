@@ -1,0 +1,115 @@
+//! How to produce an event again: the configuration and the steps of the run that had it. Pure.
+
+use super::dimensions::{Data, Load};
+use crate::analysis::observation::Observation;
+use crate::analysis::symptom::Cause;
+use serde::{Deserialize, Serialize};
+use std::cmp::Reverse;
+use targets_core::events::{Event, EventCount};
+
+/// Waiting for an event that comes this often costs less than the fault itself.
+const FREQUENT_MS: u64 = 500;
+
+/// Log lines and the like are too numerous to repeat a case with more faults for them.
+const FAULTS_BEFORE_LINE_MAX: usize = 3;
+
+/// What the settings of a case are drawn from. Unlike stored values, it cannot override the user's.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Configuration {
+    pub(super) seed: u64,
+    pub(super) load: Load,
+    pub(super) data: Data,
+    pub(super) extreme: Option<Extreme>,
+}
+
+/// The configurations with which discovery begins.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) enum Extreme {
+    SmallLimitsAndLargeValues,
+    SmallLimitsAndManyWrites,
+    LargeLimitsAndLargeValues,
+}
+
+/// What makes an event occur. The cheapest comes first.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub(super) enum Provocation {
+    /// Requests alone.
+    Load { interval_ms: u64 },
+    /// Most starts after a crash.
+    Restart,
+    /// The steps of the case with this seed.
+    Steps { length_ms: u64, case: String },
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(super) struct Witness {
+    pub(super) event: Event,
+    pub(super) while_starting: bool,
+    /// Nothing for the settings of the calibration.
+    pub(super) configuration: Option<Configuration>,
+    pub(super) provocation: Provocation,
+    /// How often a node has the event in a row, as with the writes of one compaction.
+    pub(super) repetitions: u64,
+    /// The kinds of event in its run.
+    kinds: usize,
+    /// Whether the last case that used it lacked the event.
+    pub(super) is_stale: bool,
+}
+
+impl Witness {
+    pub(super) fn new(
+        count: &EventCount,
+        seen: &Observation,
+        configuration: Option<Configuration>,
+    ) -> Option<Self> {
+        let EventCount { event, while_starting, times, bursts, .. } = count.clone();
+        let faults = seen.steps.len();
+        let crashes = || seen.steps.iter().filter(|it| Cause::of(it).ends_process()).count() as u64;
+        // Nodes log an outage many times, but no fault explains many more file operations.
+        let comes_by_itself =
+            bursts >= 2 + 3 * faults as u64 && (faults == 0 || event.is_of_file());
+        let provocation = match while_starting {
+            true if 3 * bursts >= crashes() => Provocation::Restart,
+            false if comes_by_itself => {
+                Provocation::Load { interval_ms: (seen.main_ms / bursts).max(FREQUENT_MS) }
+            }
+            _ if faults > FAULTS_BEFORE_LINE_MAX && !event.is_of_file() => return None,
+            _ => {
+                seen.case.spec.scenario.as_ref()?;
+                Provocation::Steps { length_ms: seen.main_ms, case: seen.case.seed.0.to_string() }
+            }
+        };
+        let nodes = if while_starting { 1 } else { seen.case.spec.nodes.into() };
+        Some(Self {
+            repetitions: if event.is_of_file() { times / (bursts * nodes).max(1) } else { 1 },
+            kinds: seen.events.events.len(),
+            is_stale: false,
+            event,
+            while_starting,
+            configuration,
+            provocation,
+        })
+    }
+
+    /// The best is the least. Among equally cheap ones, a richer run has more state to damage.
+    pub(super) fn rank(&self) -> impl Ord {
+        (self.is_stale, &self.provocation, Reverse(self.kinds))
+    }
+
+    pub(super) fn interval_ms(&self) -> Option<u64> {
+        let Provocation::Load { interval_ms } = self.provocation else { return None };
+        Some(interval_ms)
+    }
+
+    pub(super) fn case(&self) -> Option<&String> {
+        let Provocation::Steps { case, .. } = &self.provocation else { return None };
+        Some(case)
+    }
+
+    /// Whether one case can produce both events.
+    pub(super) fn shares_case_with(&self, other: &Self) -> bool {
+        self.configuration == other.configuration
+            && (self.provocation == other.provocation
+                || self.interval_ms().and(other.interval_ms()).is_some())
+    }
+}
