@@ -33,7 +33,7 @@ use crate::space::admission::Admission;
 use crate::space::profile::{DEFAULT_FAULTS, Profile, is_damage, validate_faults};
 use crate::strategies::corpus::Entry;
 use dimensions::{Data, Load, Picker};
-use harness_case::{CaseDraft, TestCase};
+use harness_case::{CaseDraft, TestCase, settings_of};
 use harness_config::exit::Failure;
 use harness_config::values::StopOn;
 use harness_config::{CaseSpec, PartialSpec};
@@ -81,7 +81,7 @@ impl Grammar {
         case: &TestCase,
         given: &PartialSpec,
     ) -> Result<Self, Failure> {
-        let faults = given.faults.clone().unwrap_or_else(|| vec![DEFAULT_FAULTS.to_owned()]);
+        let faults = given.faults.clone().map_or_else(|| default_faults(base), Ok)?;
         validate_faults(case, &faults)?;
         let is_selected =
             |row: &&Row| match (name, ["recording", "power-failures"].contains(&row.name)) {
@@ -295,6 +295,16 @@ impl Grammar {
             self.run_time_ms.unwrap_or((3 * (fault_ms + interval_ms)).max(10_000)),
         );
     }
+}
+
+/// The faults that a system's file names are only those of `run`, but those that it excludes are
+/// faults that the system need not survive.
+fn default_faults(base: &CaseDraft) -> Result<Vec<String>, Failure> {
+    let is_own =
+        base.system.configuration.is_some_and(|it| it.description.test.contains_key("faults"));
+    let of_file = settings_of(base.system)?.faults.into_iter().flatten();
+    let exclusions = of_file.filter(|it| is_own && it.starts_with('-'));
+    Ok([DEFAULT_FAULTS.to_owned()].into_iter().chain(exclusions).collect())
 }
 
 /// Repeats the timed faults of a stored scenario, with new faults at the events that it has caused.

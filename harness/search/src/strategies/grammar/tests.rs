@@ -49,8 +49,12 @@ pub(super) fn note_drawn(choices: &[Choice], case: (Load, Data, Aftermath, Endin
 
 /// A calibrated hunt of a cluster with frequent syncs, a rare rename, and a read at startup.
 fn calibrated(flags: &str) -> (Grammar, Knowledge) {
+    calibrated_with("", flags)
+}
+
+fn calibrated_with(table: &str, flags: &str) -> (Grammar, Knowledge) {
     let file = tempfile::Builder::new().suffix(".toml").tempfile().unwrap();
-    std::fs::write(&file, SYSTEM).unwrap();
+    std::fs::write(&file, [SYSTEM, table].concat()).unwrap();
     let system = SystemUnderTest::find_unambiguous(file.path().to_str().unwrap()).unwrap();
     let given = PartialSpec::parse(flags.split_whitespace()).unwrap();
     let base = CaseDraft::merge(
@@ -410,4 +414,13 @@ fn a_corpus_of_format_1_becomes_scenarios() {
         faults_of(&cases((grammar, Knowledge { corpus, uses_corpus: true, ..knowledge }), &[]));
     let stored = "cut the leader from any for 0.5s; wait 0.55s; power-off the others for 0.5s";
     assert!(cases.iter().any(|it| it.contains(stored) && it.contains("rename snap")));
+}
+
+#[test]
+fn the_exclusions_of_a_system_file_hold_unless_the_hunt_names_its_faults() {
+    for (flags, has_power) in [("", false), ("--faults default", true)] {
+        let table = "[test]\nfaults = ['partition', '-power']";
+        let profile = calibrated_with(table, flags).1.profile.unwrap();
+        assert!(profile.allows("kill-one") && profile.allows("power-one") == has_power);
+    }
 }
