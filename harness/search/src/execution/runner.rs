@@ -186,8 +186,18 @@ impl<'a> Runner<'a> {
 
     /// Executes a repetition even after the deadline.
     pub(crate) fn repeat_to_the_end(&self, case: &TestCase) -> Result<Observation, AttemptError> {
+        self.repeat_until(case, &|| self.is_aborted())
+    }
+
+    /// Executes a repetition that only `stop` ends early.
+    pub(crate) fn repeat_until(
+        &self,
+        case: &TestCase,
+        stop: &dyn Fn() -> bool,
+    ) -> Result<Observation, AttemptError> {
         let number = self.repetitions.fetch_add(1, Ordering::Relaxed);
-        self.run_to_the_end(case, Phase::Repetitions, &format!("{}-{number}", case.seed.0))
+        let store = self.store_of(Phase::Repetitions, &format!("{}-{number}", case.seed.0));
+        self.run_in(case, Phase::Repetitions, store, stop)
     }
 
     /// As [`Self::run`], for processes that go on after the deadline.

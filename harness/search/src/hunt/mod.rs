@@ -375,11 +375,14 @@ impl Search<'_> {
         let may_be_known = outages.any(|it| it.any_fault || includes_all(&faults, &it.causes()));
         let is_new = |symptom: &Symptom| known.iter().all(|it| !it.entry.has_symptom(symptom));
         let is_found = self.journal().new_findings().any(|it| it.symptom.is_outage());
-        if !self.runner.has_shared_nodes() && !is_found {
+        // A new crash is the likeliest cause, and has to be fixed or accepted first.
+        let has_new_crash = observed.symptoms().iter().any(|it| it.check == CRASHES && is_new(it));
+        let decides_verdict = || self.journal().new_findings().next().is_none();
+        if !self.runner.has_shared_nodes() && !is_found && !has_new_crash {
             self.announce(
                 "the system did not recover in one case; repeating it with a longer wait".into(),
             );
-            match confirm(self.runner, &observed, &is_new) {
+            match confirm(self.runner, &observed, &is_new, &decides_verdict) {
                 Confirmation::Violation(repetition) => {
                     let findings = self.examine(&mut observed);
                     self.add_findings(&mut self.journal(), 0, findings);
