@@ -1,7 +1,8 @@
 //! What the faults of a run did to its system, whichever faults they were. Pure.
 
 use checkers_core::history::fault_action::FaultKind;
-use checkers_core::history::model::{FaultSpan, RunModel};
+use checkers_core::history::model::FaultSpan;
+use checkers_core::history::{Event, EventType, History, Process};
 use harness_case::TestCase;
 use nemesis::fault::{Fault, Need};
 use nemesis::registry::{self, Feature, Verb};
@@ -109,10 +110,19 @@ pub struct Causes(BTreeSet<Effect>);
 
 impl Causes {
     /// A node's own exit counts as a restart if it came before this time.
-    pub(crate) fn observed(model: &RunModel, case: &TestCase, exits_until_ns: u64) -> Self {
+    pub(crate) fn observed(history: &History, case: &TestCase, exits_until_ns: u64) -> Self {
+        let model = history.model();
+        // A busy machine makes nodes slow without any fault. A crash explains its own lost replies.
+        let is_unanswered = |it: &Event| match it.kind {
+            EventType::Info => it.process != Process::NEMESIS,
+            kind => kind == EventType::Fail && case.workload.looks.contains(&history.text(it.f)),
+        };
+        let was_slow = exits_until_ns == u64::MAX && history.events().iter().any(is_unanswered);
         let applied = model.faults.iter().filter(|it| it.applied.is_some() && !it.is_refuted);
         let has_exit = model.exits.iter().any(|it| it.at.time_ns < exits_until_ns);
-        applied.map(|it| Effect::of(it, case)).chain(has_exit.then_some(Effect::Restart)).collect()
+        let unplanned =
+            [has_exit.then_some(Effect::Restart), was_slow.then_some(Effect::Unreachable)];
+        applied.map(|it| Effect::of(it, case)).chain(unplanned.into_iter().flatten()).collect()
     }
 
     pub(crate) fn contains(&self, effect: &Effect) -> bool {
@@ -167,8 +177,21 @@ mod tests {
             let draft = CaseDraft::parse(["raft", "--on=sim", "--seed=1", "--rate=20", &scenario]);
             let case = draft.unwrap().resolve().unwrap();
             let (run, _) = try_out_with(&case, &Default::default(), &|| false).unwrap().unwrap();
-            let observed = Causes::observed(run.recorded.history.model(), &case, 0);
+            let observed = Causes::observed(&run.recorded.history, &case, 0);
             assert_eq!(observed, Causes::from_iter([expected]), "{steps}");
+        }
+    }
+
+    #[test]
+    fn a_timeout_shows_a_slow_node_without_any_fault() {
+        for (timeout, expected) in [("5s", None), ("1ms", Some(Effect::Unreachable))] {
+            let flags = "raft --on=sim --seed=1 --nodes=1 --rate=20 --faults=none --time=3s \
+                         --sync-delay=5ms..9ms --op-timeout";
+            let case =
+                CaseDraft::parse(flags.split(' ').chain([timeout])).unwrap().resolve().unwrap();
+            let (run, _) = try_out_with(&case, &Default::default(), &|| false).unwrap().unwrap();
+            let observed = Causes::observed(&run.recorded.history, &case, u64::MAX);
+            assert_eq!(observed, Causes::from_iter(expected), "{timeout}");
         }
     }
 }

@@ -50,11 +50,7 @@ impl Observation {
             // A crash is not its own cause.
             let crash_ns = times_ns.first().copied().filter(|_| it.check == CRASHES);
             Violation {
-                caused_by: Causes::observed(
-                    history.model(),
-                    &self.case,
-                    crash_ns.unwrap_or(u64::MAX),
-                ),
+                caused_by: Causes::observed(history, &self.case, crash_ns.unwrap_or(u64::MAX)),
                 symptom: Symptom { check: it.check, crash, signature: Some(it.signature) },
                 sentence: harmless_sentence(&it.sentence),
                 times_ns,
