@@ -13,6 +13,7 @@ use super::scheduler::Scheduler;
 use crate::verdict::run_checks;
 use checkers::final_state::{FinalState, Requirements};
 use checkers_core::history::History;
+use checkers_core::verdict::Verdict;
 use harness_case::TestCase;
 use std::collections::VecDeque;
 use workloads::eventual::EVENTUAL;
@@ -40,6 +41,8 @@ pub(super) struct EveryNode {
     read_back: Option<ReadBack>,
     pause_ns: u64,
     late_rounds: u32,
+    /// Stored simulations replay only without that round.
+    may_confirm_loss: bool,
 }
 
 impl EveryNode {
@@ -55,6 +58,7 @@ impl EveryNode {
             read_back: None,
             pause_ns: 0,
             late_rounds: 0,
+            may_confirm_loss: !case.is_simulated(),
         }
     }
 
@@ -96,10 +100,21 @@ impl EveryNode {
             self.late_rounds = 0;
         }
         let is_first = self.read_back.is_none();
-        let reads = match is_first && requirements.awaits_convergence {
+        let mut reads = match is_first && requirements.awaits_convergence {
             true => state.all_reads(),
             false => state.pending_reads(now_ns),
         };
+        // Current reads settle a loss at once. But if nodes had to catch up after the first round,
+        // its reads may only have been stale.
+        if reads.is_empty()
+            && requirements.reads_are_current
+            && requirements.awaits_durability
+            && self.pause_ns > PAUSES_NS.0
+            && std::mem::take(&mut self.may_confirm_loss)
+            && matches!(state.durability("", history).verdict, Verdict::Invalid { .. })
+        {
+            reads = state.all_reads();
+        }
         let begin_ns = now_ns + self.pause_ns;
         self.pause_ns = (2 * self.pause_ns).clamp(PAUSES_NS.0, PAUSES_NS.1);
         self.late_rounds += u32::from(state.deadline_ns().is_some_and(|ns| begin_ns >= ns));
@@ -116,5 +131,34 @@ impl EveryNode {
             (begin_ns..begin_ns + self.round_ns_max, requirements.timeout_ms * MS);
         (is_wanted && self.late_rounds <= LATE_ROUNDS_MAX)
             .then(|| Round::new(queues, time_ns, timeout_ns))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::EveryNode;
+    use checkers_core::history::notes::Phase;
+    use harness_case::CaseDraft;
+    use test_support::test_history::Builder;
+
+    #[test]
+    fn a_loss_is_read_once_more_if_nodes_were_still_catching_up() {
+        let case =
+            CaseDraft::parse(["raft", "--nodes=2", "--faults=none"]).unwrap().resolve().unwrap();
+        for (is_lagging, value, expected) in [(false, "null", 1), (true, "1", 2), (true, "null", 3)]
+        {
+            let mut run = Builder::default();
+            (0..2).for_each(|key| run.ok("n1", "write", key, "1", "1"));
+            run.phase(Phase::FinalReads);
+            let (mut reader, mut rounds) = (EveryNode::new(&case, &run.history), 0);
+            while reader.next_round(&run.history, 0).is_some() {
+                for (node, is_behind) in [("n1", is_lagging && rounds == 0), ("n2", false)] {
+                    run.ok(node, "read", 0, "null", value);
+                    run.ok(node, "read", 1, "null", if is_behind { "null" } else { "1" });
+                }
+                rounds += 1;
+            }
+            assert_eq!(rounds, expected, "{is_lagging} {value}");
+        }
     }
 }
