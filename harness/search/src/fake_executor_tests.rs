@@ -226,12 +226,24 @@ fn a_fix_is_confirmed_with_the_rate_that_a_hunt_has_measured() {
 mod slow {
     use super::{Answer, verify_after_hunt};
 
+    fn expect_at_most_one_wrong_answer_in_a_hundred(percent: u64) {
+        let answers = (0..).filter_map(|seed| verify_after_hunt(seed, [percent; 2]));
+        let wrong = answers.take(200).filter(|it| *it == Answer::Fixed).count();
+        assert!(wrong <= 2, "{percent} %: {wrong} of 200");
+    }
+
     #[test]
-    fn an_unfixed_bug_is_called_fixed_at_most_once_in_a_hundred_times() {
-        for percent in [1, 2, 5, 10, 20, 50] {
-            let answers = (0..).filter_map(|seed| verify_after_hunt(seed, [percent; 2]));
-            let wrong = answers.take(200).filter(|it| *it == Answer::Fixed).count();
-            assert!(wrong <= 2, "{percent} %: {wrong} of 200");
-        }
+    fn a_very_rare_unfixed_bug_is_seldom_called_fixed() {
+        expect_at_most_one_wrong_answer_in_a_hundred(1);
+    }
+
+    #[test]
+    fn a_rare_unfixed_bug_is_seldom_called_fixed() {
+        [2, 5].into_iter().for_each(expect_at_most_one_wrong_answer_in_a_hundred);
+    }
+
+    #[test]
+    fn a_frequent_unfixed_bug_is_seldom_called_fixed() {
+        [10, 20, 50].into_iter().for_each(expect_at_most_one_wrong_answer_in_a_hundred);
     }
 }
