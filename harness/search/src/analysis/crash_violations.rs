@@ -133,7 +133,9 @@ fn site_of(
         signature.lines = log.final_messages(&span_ns, &quoted);
         // The handler of a fatal signal may print a dump that differs each time, as Redis's does.
         if exit.exit.is_program_error() && signature.lines.len() >= crash_site::FINAL_LINES_MAX {
-            let head = line.and_then(position_of).map(|at| log.dump_head(at));
+            // An ordinary error in it may be part of the text that every dump has.
+            let reason = crash_site::message(&lines, true);
+            let head = reason.and_then(|it| position_of(it.0)).map(|at| log.dump_head(at));
             signature.lines = head.unwrap_or_default();
         }
         let messages = Vec::from_iter(signature.lines.iter().map(String::as_str));
