@@ -6,7 +6,7 @@ use super::symptom::CRASHES;
 use checkers::signature::{Anomaly, Signature, Violation};
 use checkers_core::crashes::{Incident, LOG_MATCH_NOTE};
 use checkers_core::history::History;
-use checkers_core::history::model::{Exit, ProcessExit};
+use checkers_core::history::model::{Exit, FaultSpan, ProcessExit};
 use checkers_core::history::notes::{NOTE_DELAY_NS, Phase};
 use checkers_core::verdict::EvidenceOp;
 use harness_run::verdict::run_checks;
@@ -149,7 +149,12 @@ fn site_of(
 /// The end of a process's life: since its last response, and at least its last second.
 fn final_span_ns(history: &History, exit: &ProcessExit) -> RangeInclusive<u64> {
     let model = history.model();
-    let kills = model.faults.iter().filter(|it| it.killed.contains(&exit.node));
+    // A kill that has found the process gone is recorded before the exit, but has not caused it.
+    let came_too_late = |kill: &FaultSpan| {
+        exit.exit != Exit::Signal(9) && kill.exits.contains(&(exit.node.clone(), exit.exit))
+    };
+    let kills =
+        model.faults.iter().filter(|it| it.killed.contains(&exit.node) && !came_too_late(it));
     let exits = model.exits.iter().filter(|it| it.node == exit.node).map(|it| it.at);
     let ends = kills.filter_map(|it| it.applied).chain(exits).filter(|at| *at < exit.at);
     let served = last_response(history, &exit.node, exit.at.index);
@@ -190,5 +195,33 @@ fn last_failed_start(
             .next()
             .filter(|_| exits.next().is_some_and(|at| Some(failures[at].index) > served)),
         _ => None,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::final_span_ns;
+    use checkers_core::history::jsonl;
+    use serde_json::json;
+
+    #[test]
+    fn a_kill_that_comes_after_the_exit_hides_no_last_lines() {
+        for (how, start_ns) in [("signal 9", 2), ("exit code 1", 0)] {
+            let step = |step, seen| json!({"fault": "kill", "id": 1, "step": step, "text": "", "seen": seen});
+            let notes = [
+                (1, "fault", step("asked", json!({}))),
+                (2, "fault", step("installed", json!({"n1": {"seen": "gone", "how": how}}))),
+                (3, "died", json!("exit code 1")),
+            ];
+            let lines = notes.map(|(time, f, value)| {
+                let note = json!({
+                    "time": time, "process": "nemesis", "type": "info", "node": "n1", "f": f,
+                    "value": value,
+                });
+                format!("{note}\n")
+            });
+            let history = jsonl::read(lines.concat().as_bytes(), "").unwrap().history;
+            assert_eq!(final_span_ns(&history, &history.model().exits[0]), start_ns..=3);
+        }
     }
 }

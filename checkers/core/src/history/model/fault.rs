@@ -6,7 +6,7 @@
 //!   began       applied                         undos               ended
 //! ```
 
-use super::Moment;
+use super::{Exit, Moment};
 use crate::history::fault_action::FaultAction;
 use crate::reason::Reason;
 use serde::Deserialize;
@@ -57,6 +57,8 @@ pub struct FaultSpan {
     /// The nodes that it was seen to kill, and to pause.
     pub killed: Vec<String>,
     pub paused: Vec<String>,
+    /// How each killed node ended. It may have exited by itself just before.
+    pub exits: Vec<(String, Exit)>,
     /// The packets of the system on its links: all of them, and those between nodes.
     pub packets: Option<u64>,
     pub packets_between_nodes: Option<u64>,

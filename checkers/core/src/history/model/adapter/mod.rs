@@ -193,6 +193,8 @@ fn add_result(fault: &mut FaultSpan, effect: Effect, at: Moment, mut note: Fault
     fault.contradiction = field(&note.seen["contradictions"][0]);
     let nodes = |paused| victims(&note).filter(move |it| it.1 == paused).map(|it| it.0.to_owned());
     (fault.killed, fault.paused) = (nodes(false).collect(), nodes(true).collect());
+    let exit = |node: &String| Some((node.clone(), Exit::parse(note.seen[node]["how"].as_str()?)));
+    fault.exits = fault.killed.iter().filter_map(exit).collect();
     fault.result = note.text;
     if !fault.is_refuted {
         if let Some(fields) = note.seen.as_object_mut() {
