@@ -24,10 +24,10 @@ use harness_config::terminal::shell;
 use harness_run::executor::Cost;
 use harness_store::{origin, write_whole};
 use serde::{Deserialize, Serialize};
-use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
+use std::sync::{Arc, Mutex};
 use std::time::UNIX_EPOCH;
 
 pub(crate) const FILE: &str = "findings.json";
@@ -102,7 +102,7 @@ pub struct Journal {
     pub(crate) ordinary_lines: OrdinaryLines,
     /// The files of findings that this process has written last.
     #[serde(skip)]
-    pub(crate) written_files: RefCell<Vec<PathBuf>>,
+    pub(crate) written_files: Arc<Mutex<Vec<PathBuf>>>,
     pub(crate) last_number: usize,
     /// The findings of earlier hunts, if there is a corpus directory.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -149,7 +149,7 @@ impl Journal {
             otherwise_passed: 0,
             suspicious_lines: SuspiciousLines::default(),
             ordinary_lines: OrdinaryLines::default(),
-            written_files: RefCell::default(),
+            written_files: Arc::default(),
             last_number: 0,
             earlier: None,
             origin: BTreeMap::new(),
