@@ -263,7 +263,14 @@ impl Cluster<'_> {
         for group in nodes.chunks(together) {
             // News of the processes before must not be taken for news of these.
             self.collect_news();
-            let started = self.environment.start_together(group);
+            // An exit among them delays its node, whose new output would be mixed with its last.
+            let is_real = self.environment.is_in_real_time();
+            let group =
+                Vec::from_iter(group.iter().copied().filter(|it| !is_real || self.may_start(*it)));
+            if group.is_empty() {
+                continue;
+            }
+            let started = self.environment.start_together(&group);
             let noted = group.iter().zip(started).map(|(node, seen)| self.started(*node, seen));
             failures.extend(noted.filter_map(Result::err));
         }

@@ -216,7 +216,7 @@ mod tests {
             let lines = notes.map(|(time, f, value)| {
                 let note = json!({
                     "time": time, "process": "nemesis", "type": "info", "node": "n1", "f": f,
-                    "value": value,
+                    "value": value, "index": time - 1,
                 });
                 format!("{note}\n")
             });
