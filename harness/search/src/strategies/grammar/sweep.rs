@@ -123,6 +123,10 @@ impl Writer<'_> {
             Action::FailOperation if is_repeated => {
                 self.picker.stream.spread(20, 4 * ERROR_HANDLING_MS)
             }
+            // Some handlers wait for a timeout, which is too long to allow for at every point.
+            Action::FailOperation if !step.while_starting && self.picker.one_in(3) => {
+                3 * ERROR_HANDLING_MS
+            }
             Action::FailOperation => ERROR_HANDLING_MS,
             action if action.stops_node() && (self.profile.victims == 1 || step.while_starting) => {
                 20
