@@ -110,7 +110,7 @@ fn kill_9_leaves_no_process_and_the_resumed_hunt_of_a_correct_store_keeps_no_val
     assert!(code == 64 && text.contains("different flags"), "{text}");
     let (code, text) = tribunal(path, &words(&format!("{flags} --resume")));
     assert!(
-        code == 0 && text.contains("nothing found") && text.contains("faults at those events"),
+        code == 0 && text.contains("nothing found") && text.contains("fault points tried"),
         "{text}"
     );
     // The exceptions are examples of inconclusive cases and of new traces.
