@@ -2,12 +2,12 @@
 
 use checkers_core::history::fault_action::FaultKind;
 use checkers_core::history::model::FaultSpan;
-use checkers_core::history::{Event, EventType, History, Process};
+use checkers_core::history::{Event, EventType, History};
 use harness_case::TestCase;
 use nemesis::fault::{Fault, Need};
 use nemesis::registry::{self, Feature, Verb};
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeSet;
+use std::collections::{BTreeSet, HashSet};
 
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
@@ -113,11 +113,10 @@ impl Causes {
     pub(crate) fn observed(history: &History, case: &TestCase, exits_until_ns: u64) -> Self {
         let model = history.model();
         // A busy machine makes nodes slow without any fault. A crash explains its own lost replies.
-        let is_unanswered = |it: &Event| match it.kind {
-            EventType::Info => it.process != Process::NEMESIS,
-            kind => kind == EventType::Fail && case.workload.looks.contains(&history.text(it.f)),
-        };
-        let was_slow = exits_until_ns == u64::MAX && history.events().iter().any(is_unanswered);
+        let was_slow = exits_until_ns == u64::MAX
+            && has_unanswered_request(history.events(), |it| {
+                case.workload.looks.contains(&history.text(it.f))
+            });
         let applied = model.faults.iter().filter(|it| it.applied.is_some() && !it.is_refuted);
         let has_exit = model.exits.iter().any(|it| it.at.time_ns < exits_until_ns);
         let unplanned =
@@ -142,6 +141,15 @@ impl Causes {
         let parts = self.0.iter().map(Effect::describe);
         parts.reduce(|all, next| format!("{all}, and {next}")).unwrap_or_else(|| "none".to_owned())
     }
+}
+
+/// Only functions that a node has also served count, since a standby refuses others by design.
+fn has_unanswered_request(events: &[Event], is_read: impl Fn(&Event) -> bool) -> bool {
+    let successes = events.iter().filter(|it| it.kind == EventType::Ok);
+    let served: HashSet<_> = successes.map(|it| (it.node, it.f)).collect();
+    let is_unanswered =
+        |it: &&Event| it.kind == EventType::Info || it.kind == EventType::Fail && is_read(it);
+    events.iter().filter(is_unanswered).any(|it| served.contains(&(it.node, it.f)))
 }
 
 /// Omits the effects that others imply.
@@ -184,7 +192,7 @@ mod tests {
 
     #[test]
     fn a_timeout_shows_a_slow_node_without_any_fault() {
-        for (timeout, expected) in [("5s", None), ("1ms", Some(Effect::Unreachable))] {
+        for (timeout, expected) in [("5s", None), ("8ms", Some(Effect::Unreachable))] {
             let flags = "raft --on=sim --seed=1 --nodes=1 --rate=20 --faults=none --time=3s \
                          --sync-delay=5ms..9ms --op-timeout";
             let case =
@@ -192,6 +200,9 @@ mod tests {
             let (run, _) = try_out_with(&case, &Default::default(), &|| false).unwrap().unwrap();
             let observed = Causes::observed(&run.recorded.history, &case, u64::MAX);
             assert_eq!(observed, Causes::from_iter(expected), "{timeout}");
+            let mut of_standby = run.recorded.history.events().to_vec();
+            of_standby.retain(|it| it.kind != super::EventType::Ok);
+            assert!(!super::has_unanswered_request(&of_standby, |_| true));
         }
     }
 }
