@@ -3,7 +3,8 @@
 //! Process ids are handed out in order, so new processes are found without a search of `/proc`. A
 //! pidfd then signals the end of each. Before Linux 6.15, its status can be read only until its
 //! parent has waited for it. Where the kernel's process events are available, they supply that
-//! status, and the processes that end between two scans.
+//! status, and the processes that end between two scans. Otherwise, the counters of the parent show
+//! that such a process has existed.
 
 use super::clock::open_process;
 use super::process_events::{ProcessEvent, ProcessEvents};
@@ -12,7 +13,7 @@ use super::sys;
 use checkers_core::history::model::Exit;
 use nix::poll::{PollFd, PollFlags, poll};
 use nix::sys::resource::{Resource, getrlimit};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File};
 use std::io;
 use std::os::fd::{AsFd, OwnedFd};
@@ -21,8 +22,11 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use targets_core::child_exits::{ChildExit, ChildExits, decode_wait_status};
 use targets_core::links::NodeId;
 
-/// Without process events, a process that lives for less than this may be missed.
+/// Without process events, the status of a process that lives for less than this may be lost.
 const SCAN_INTERVAL_MS: u8 = 5;
+
+/// The counters of a process are read once in so many scans.
+const SCANS_PER_COUNT: u64 = 10;
 
 /// One scan tries so many new ids at most. That also bounds it when the ids wrap around.
 const NEW_IDS_MAX: i32 = 4096;
@@ -50,6 +54,8 @@ struct State {
     /// The last id at each of the previous two scans. Each id is tried twice, because it exists a
     /// moment before its process.
     scanned: [i32; 2],
+    /// Start scripts run many brief commands, whose results the script itself acts on.
+    serving: BTreeSet<NodeId>,
     exits: ChildExits,
 }
 
@@ -65,6 +71,10 @@ struct Watched {
     end_unix_us: Option<i64>,
     /// From an event, or from its zombie.
     status: Option<i32>,
+    /// The last reading of [`ProcessStat::children_page_faults`] while its node was serving.
+    children_page_faults: Option<u64>,
+    /// Its children that scans have found, and whether each was gone at that reading.
+    known_children: BTreeMap<i32, bool>,
 }
 
 impl ChildWatch {
@@ -76,6 +86,7 @@ impl ChildWatch {
             descriptors_max: (getrlimit(Resource::RLIMIT_NOFILE)?.0 / 4) as usize,
             load_average: File::open("/proc/loadavg")?,
             scanned: [0; 2],
+            serving: BTreeSet::new(),
             exits: ChildExits::default(),
         };
         state.scanned = [state.last_id().ok_or(io::ErrorKind::InvalidData)?; 2];
@@ -92,6 +103,7 @@ impl ChildWatch {
     /// Observes the present and future descendants of these processes of a node.
     pub fn follow(&self, node: NodeId, pids: &[i32]) {
         let mut state = self.lock();
+        state.serving.remove(&node);
         // A child may be listed before its parent.
         for &pid in pids.iter().chain(pids) {
             state.adopt(pid, Some(node));
@@ -105,6 +117,11 @@ impl ChildWatch {
             fs::read_dir("/proc").into_iter().filter(|_| is_own_proc()).flatten().flatten();
         let listed = listed.filter_map(|entry| entry.file_name().to_str()?.parse().ok());
         listed.chain(first..=last).for_each(|pid| state.adopt(pid, None));
+    }
+
+    /// From now on, a child that ends before any scan has found it counts as a lost status.
+    pub fn node_serves(&self, node: NodeId) {
+        self.lock().serving.insert(node);
     }
 
     /// To be called before a node is killed, which ends its processes in no particular way.
@@ -144,6 +161,7 @@ impl ChildWatch {
             exit => exit.is_none(),
         });
         state.adopt_new_processes();
+        state.report_missed_children();
     }
 
     fn lock(&self) -> MutexGuard<'_, State> {
@@ -178,6 +196,18 @@ impl State {
         }
     }
 
+    fn report_missed_children(&mut self) {
+        for (id, process) in self.processes.iter_mut().filter(|_| self.events.is_none()) {
+            if process.scans.is_multiple_of(SCANS_PER_COUNT)
+                && process.has_missed_child(*id, self.serving.contains(&process.node))
+            {
+                let program = format!("started by {}", process.program);
+                let unix_us = jiff::Timestamp::now().as_microsecond();
+                self.exits.add(process.node, ChildExit { program, exit: Exit::Unknown, unix_us });
+            }
+        }
+    }
+
     /// The id that our namespace has handed out last (proc_loadavg(5)).
     fn last_id(&self) -> Option<i32> {
         let mut bytes = [0; 128];
@@ -207,6 +237,9 @@ impl State {
         let of_ancestor =
             ancestors.filter_map(|it| self.processes.get(&it)).map(|it| it.node).next();
         let Some(node) = node.or(of_ancestor) else { return };
+        if let (Some(parent), None) = (self.processes.get_mut(&stat.parent), &self.events) {
+            parent.known_children.insert(id, false);
+        }
         let has_room = self.processes.len() < self.descriptors_max;
         let create = || Watched::new(node, false, program_name(id).unwrap_or(stat.name));
         let process = self.processes.entry(id).or_insert_with(create);
@@ -225,7 +258,23 @@ impl Watched {
             scans: 0,
             end_unix_us: None,
             status: None,
+            children_page_faults: None,
+            known_children: BTreeMap::new(),
         }
+    }
+
+    /// Whether it has waited for a child since the last call, although no known one has ended.
+    fn has_missed_child(&mut self, id: i32, is_serving: bool) -> bool {
+        let count = ProcessStat::of(id).filter(|_| is_serving).map(|it| it.children_page_faults);
+        let previous = std::mem::replace(&mut self.children_page_faults, count);
+        let mut is_explained = false;
+        // A child that ends just after the reading explains the next one.
+        self.known_children.retain(|child, was_gone| {
+            let is_gone = ProcessStat::of(child).is_none_or(|it| it.state == 'X');
+            is_explained |= is_gone;
+            !std::mem::replace(was_gone, is_gone)
+        });
+        previous.is_some() && count > previous && !is_explained
     }
 
     fn note_end(&mut self) {
@@ -302,6 +351,28 @@ mod tests {
         });
         assert!(stranger.wait().unwrap().success() && node.wait().unwrap().success());
         assert_eq!(crashes.unwrap(), [(NodeId(2), Exit::Signal(11))]);
+    }
+
+    #[test]
+    fn a_child_that_no_scan_has_found_is_noticed_once_its_node_serves() {
+        use std::io::{Read, Write};
+        let mut command = Command::new("sh");
+        command.args(["-c", "while read _; do sh -c :; echo; done"]);
+        let mut node = command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap();
+        let id = node.id().cast_signed();
+        let mut process = super::Watched::new(NodeId(0), false, String::new());
+        let mut is_missed = |children, is_known: bool, is_serving| {
+            for _ in 0..children {
+                node.stdin.as_mut().unwrap().write_all(b"\n").unwrap();
+                node.stdout.as_mut().unwrap().read_exact(&mut [0]).unwrap();
+            }
+            process.known_children.extend(is_known.then_some((i32::MAX, false)));
+            process.has_missed_child(id, is_serving)
+        };
+        assert!(!is_missed(1, false, false) && !is_missed(1, false, true), "it was starting");
+        assert!(!is_missed(1, true, true) && !is_missed(0, false, true));
+        assert!(is_missed(1, false, true) && !is_missed(0, false, true));
+        node.wait().unwrap();
     }
 
     #[test]

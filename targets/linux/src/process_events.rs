@@ -3,6 +3,7 @@
 //! Only a process in the machine's initial namespaces can subscribe, and before Linux 6.6 only with
 //! `CAP_NET_ADMIN`. Its ids are therefore those of the machine's `/proc`.
 
+use nix::sched::{CloneFlags, setns};
 use nix::sys::socket::{NetlinkAddr, bind, setsockopt, sockopt};
 use socket2::{Domain, Socket, Type};
 use std::io::{self, Read};
@@ -49,11 +50,21 @@ impl ProcessEvents {
     /// Nothing if this process may not subscribe.
     pub(crate) fn open() -> Option<Self> {
         let reserved = RESERVED.lock().unwrap_or_else(PoisonError::into_inner).take();
-        let events = reserved.or_else(|| Self::subscribe().ok())?;
+        let events = reserved.or_else(|| Self::subscribe().ok()).or_else(Self::subscribe_from_container)?;
         // The second call needs no privilege, and the kernel limits it.
         let _ = setsockopt(&events.0, sockopt::RcvBufForce, &BUFFER_BYTES)
             .or_else(|_| setsockopt(&events.0, sockopt::RcvBuf, &BUFFER_BYTES));
         Some(events)
+    }
+
+    /// The controller of `--on docker` shares the processes of its host, but not the network.
+    fn subscribe_from_container() -> Option<Self> {
+        let network = std::fs::File::open("/proc/1/ns/net").ok()?;
+        let subscribe = move || {
+            setns(network, CloneFlags::CLONE_NEWNET).ok()?;
+            Self::subscribe().ok()
+        };
+        std::thread::Builder::new().spawn(subscribe).ok()?.join().ok()?
     }
 
     fn subscribe() -> io::Result<Self> {

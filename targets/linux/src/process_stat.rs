@@ -17,6 +17,8 @@ pub struct ProcessStat {
     pub cpu_ticks: u64,
     /// The same for the children that it has waited for.
     pub children_cpu_ticks: u64,
+    /// The minor page faults of those children. Even the briefest process has some.
+    pub children_page_faults: u64,
     /// When it started, in clock ticks since boot.
     pub start_ticks: u64,
     /// How a zombie has ended. It is 0 for a reader that may not trace the process.
@@ -53,6 +55,7 @@ impl ProcessStat {
             session: signed(6)?,
             cpu_ticks: ticks(14)?.checked_add(ticks(15)?)?,
             children_cpu_ticks: ticks(16)?.checked_add(ticks(17)?)?,
+            children_page_faults: ticks(11)?,
             start_ticks: ticks(22)?,
             wait_status: signed(52).unwrap_or(0),
         })

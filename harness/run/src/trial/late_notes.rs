@@ -74,8 +74,8 @@ fn lost_child_exit(children: &ChildExits, test_us: Range<i64>, checks: &Checks) 
         .iter()
         .find(|(_, it)| it.exit == Exit::Unknown && test_us.contains(&it.unix_us))?;
     let why = format!(
-        "the kernel has not reported whether the child process {} of {node} crashed; use Linux \
-         6.15 or later, or accept this with --check {CHILD_EXITS}=false",
+        "the kernel has not reported whether the child process {} of {node} crashed; run \
+         outside a container, or accept this with --check {CHILD_EXITS}=false",
         harmless(&child.program)
     );
     (checks.enforces("crashes") && checks.enforces(CHILD_EXITS))

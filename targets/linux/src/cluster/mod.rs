@@ -804,6 +804,7 @@ impl Environment for RealCluster {
         for ready in news.iter().filter(|news| news.what == NodeEvent::Serving) {
             self.hub().into_iter().for_each(|hub| hub.node_is_ready(ready.node));
             self.code.node_serves(ready.node);
+            self.child_watch.iter().for_each(|watch| watch.node_serves(ready.node));
         }
         self.update_tracers();
         news

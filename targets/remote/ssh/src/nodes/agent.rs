@@ -570,6 +570,8 @@ impl Agent {
         for news in seat.desk.take() {
             if let NodeEvent::Died { .. } = news.what {
                 say(&Said::Log(seat.log.read()));
+            } else if news.what == NodeEvent::Serving {
+                seat.children.node_serves(seat.part.node);
             }
             say(&Said::News(news.what));
         }
