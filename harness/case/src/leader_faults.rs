@@ -41,8 +41,7 @@ pub fn leave_out(case: &mut TestCase) -> Result<Warnings, Failure> {
     let text = not_injected(&why, &names);
     let add = if named.is_empty() { Warnings::note } else { Warnings::warn };
     // Nobody expects a service to have a leader.
-    let is_service = case.system.configuration.is_some_and(|it| it.description.is_service());
-    let is_expected = named.is_empty() && is_service;
+    let is_expected = named.is_empty() && case.is_service();
     add(&mut said, Reason::NoLeader, (!is_expected).then_some(text));
     case.faults = kept;
     Ok(said)

@@ -19,11 +19,8 @@ impl TestCase {
     /// What faults and scenarios can refer to.
     pub fn roster(&self) -> Roster {
         let mut roster = roster(self.description().as_ref(), &self.spec);
-        // Stored simulations without an audit replay only if their calls are not observed.
-        roster.counts_calls = self.system.configuration.is_some_and(|it| {
-            (it.description.is_service() || self.is_exec())
-                && self.checks().enforces(checkers::audit::CHECKER)
-        });
+        // Earlier simulations replay only if their calls are not observed.
+        roster.counts_calls = self.system.configuration.is_some() && self.is_service() && !self.predates_service_defaults();
         roster
     }
 

@@ -211,12 +211,12 @@ impl TestCase {
                 (spare.fault, spare.does) = (drawn.fault, drawn.does);
             }
         }
-        // A service is seldom replicated, so each outage stops all of it. Stored runs without an
-        // audit replay with their own plans.
+        // A service is seldom replicated, so each outage stops all of it. Earlier runs
+        // replay with their own plans.
         if self.system.configuration.is_some_and(|it| it.description.is_service())
             && self.spec.fault_interval.is_none()
             && self.missing_claims(|_| false).is_empty()
-            && self.checks().enforces(checkers::audit::CHECKER)
+            && !self.predates_service_defaults()
             && is_named(DEFAULT_FAULTS)
         {
             nemesis::plan::keep_outages_apart(&mut plan);

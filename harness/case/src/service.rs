@@ -7,7 +7,7 @@ use checkers_core::service::listing::Guarantee;
 use checkers_core::service::supervision::Supervised;
 use checkers_core::service::test_command;
 use harness_config::checks::{CheckSetting, FIRST_START};
-use nemesis::registry::FaultType;
+use nemesis::registry::{self, FaultType};
 use nemesis::scenario::{Roster, Scenario};
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -84,11 +84,25 @@ impl TestCase {
         write.filter(|f| file.retries(f) > 0 && !file.client.has_idempotency_key(f))
     }
 
-    /// Whether it has retries, effects, or a role that only other nodes call.
+    /// Whether its system file describes a service, or it runs a test command.
     pub fn is_service(&self) -> bool {
-        !self.retry_limits().is_empty()
-            || workloads::submissions::are_used_by(self.workload)
-            || self.client_nodes() < self.spec.nodes
+        self.is_exec() || self.system.configuration.is_some_and(|it| it.description.is_service())
+    }
+
+    /// Whether it may be a stored run from before its system was treated as a service. Later runs
+    /// have an audit, and lose replies by default.
+    pub(super) fn predates_service_defaults(&self) -> bool {
+        let was_service = self.is_exec()
+            || self.system.configuration.is_some_and(|it| it.description.has_effects_or_mock());
+        let has_defaults = registry::service_faults(false)
+            .all(|fault| self.spec.faults.iter().any(|it| it == fault.name));
+        !self.checks().enforces(checkers::audit::CHECKER)
+            || self.is_simulated() && !was_service && !has_defaults
+    }
+
+    /// Whether a lost reply can make a client or a node send its request again.
+    pub fn may_repeat_calls(&self) -> bool {
+        self.is_service() || !self.retry_limits().is_empty() || self.client_nodes() < self.spec.nodes
     }
 
     /// What the crash check has to know of the nodes that rely on a supervisor, if there are any.
@@ -115,7 +129,7 @@ impl TestCase {
 
     /// Whether power failures spare what the nodes wrote before the workload began.
     pub fn has_durable_setup(&self) -> bool {
-        (self.is_exec() || workloads::submissions::are_used_by(self.workload))
+        self.is_service()
             && !self.spec.checks.contains(&CheckSetting::Enable(FIRST_START.to_owned()))
     }
 

@@ -28,6 +28,9 @@ const SHORT_BODY_BYTES_MAX: usize = 160;
 /// How much of a client program's error is recorded.
 const ERROR_CHARS_MAX: usize = 1000;
 
+/// The same for the body of a server error, which every request of an outage has.
+const QUOTED_CHARS_MAX: usize = 200;
+
 /// An answer as it came.
 #[derive(Clone, Copy, Debug)]
 pub struct Heard<'a> {
@@ -75,8 +78,8 @@ impl Table {
             Meaning::NeverDone if op.f == "cas" && is_success(status) => {
                 return Outcome::Fail("mismatch".into());
             }
-            Meaning::NeverDone => return Outcome::Fail(format!("answered {status}").into()),
-            Meaning::Open => return silence(interface, op, format!("answered {status}")),
+            Meaning::NeverDone => return Outcome::Fail(describe_status(status, &text).into()),
+            Meaning::Open => return silence(interface, op, describe_status(status, &text)),
             Meaning::Unreadable => return unreadable(interface, op, &text),
         };
         if !shape::has_result(op.f) && interface != Interface::Commands {
@@ -159,6 +162,16 @@ pub(super) fn extract(
         _ => None,
     });
     filled.ok()
+}
+
+/// The body of a server error usually has its cause.
+fn describe_status(status: u16, body: &str) -> String {
+    if status < 500 || body.trim().is_empty() {
+        return format!("answered {status}");
+    }
+    let masked = secrets::mask_quoted(body);
+    let words = Vec::from_iter(masked.split_whitespace().take(QUOTED_CHARS_MAX));
+    format!("answered {status}: {:.QUOTED_CHARS_MAX$}", words.join(" "))
 }
 
 fn is_success(status: u16) -> bool {
@@ -333,6 +346,13 @@ mod tests {
             Outcome::Fail(_) => "fail".to_owned(),
             Outcome::Info(_) => "info".to_owned(),
         }
+    }
+
+    #[test]
+    fn a_server_error_quotes_the_start_of_its_body() {
+        assert_eq!(super::describe_status(503, " no\n  table\n"), "answered 503: no table");
+        assert_eq!(super::describe_status(500, &"é".repeat(999)).chars().count(), 214);
+        assert_eq!(super::describe_status(409, "taken"), "answered 409");
     }
 
     #[test]

@@ -106,7 +106,7 @@ impl Profile {
             system == Hunted::Bundled && case.target.system.survives().contains(&it.name)
                 || system == Hunted::Disposable
                     && (matches!(it.feature, Some(Feature::Threads | Feature::Code))
-                        || case.is_service() && is_for_services(it))
+                        || case.may_repeat_calls() && is_for_services(it))
                     && case.why_never(it).is_none()
         };
         let (mut faults, mut requested) = (Vec::<String>::new(), BTreeMap::new());

@@ -100,8 +100,7 @@ fn class_label(class: &str) -> String {
 
 fn additions(case: &TestCase) -> Vec<String> {
     let Some(file) = case.system.configuration.map(|it| &it.description) else { return Vec::new() };
-    let (is_service, has_peers) = (file.effects.is_some(), case.spec.nodes > 2);
-    let is_cluster = has_peers && !is_service;
+    let is_cluster = case.spec.nodes > 2 && !case.is_service();
     let all = [
         (
             is_cluster && !case.finds_leader(),

@@ -116,9 +116,17 @@ impl SystemFile {
         !self.roles.is_empty() || !self.system.services.is_empty()
     }
 
-    /// Whether it lists effects or has a mock, and so gets the default faults of a service.
+    /// Whether it gets the defaults of a service: it lists effects, has a mock, or has no leader
+    /// and a role that only other nodes call.
     #[doc(hidden)]
     pub fn is_service(&self) -> bool {
+        let is_backend = |role: &Role| role.with.is_none() && !role.serves_clients();
+        self.has_effects_or_mock() || self.roles.values().any(is_backend) && !self.finds_leader()
+    }
+
+    /// Only these were services up to version 0.2.0, whose stored simulations have to replay.
+    #[doc(hidden)]
+    pub fn has_effects_or_mock(&self) -> bool {
         self.effects.is_some() || self.roles.values().any(|role| role.mock)
     }
 
