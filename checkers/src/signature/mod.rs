@@ -85,6 +85,10 @@ pub struct Signature {
     /// Whether the write that a stale read missed was overwritten before anything showed it again.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub may_be_lost: bool,
+    /// Whether that write had been read but never acknowledged, and a crash followed. It changes
+    /// only the title, because a bug that loses acknowledged writes has this symptom too.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub was_undone: bool,
 }
 
 impl Signature {
@@ -135,6 +139,7 @@ impl Signature {
             Anomaly::Crash => "Node crashes",
             Anomaly::Invariant => "Invariant violated",
             Anomaly::Isolation => "Isolation anomaly",
+            Anomaly::Stale if self.was_undone => return "Read of a write that a crash undid".to_owned(),
             Anomaly::Stale if self.may_be_lost => "Lost write or stale read",
             Anomaly::Stale => "Stale read",
             Anomaly::Inconsistent => "Consistency violated",

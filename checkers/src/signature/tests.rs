@@ -16,6 +16,7 @@ fn signature(steps: &str) -> Signature {
     for step in ["write 1", "write 2"].into_iter().chain(steps.split("; ")) {
         match step.split_once(' ').unwrap() {
             ("write", value) => run.ok("n1", "write", 0, value, value),
+            ("attempt", value) => run.info("n1", "write", 0, value),
             ("reject", value) => run.fail("n1", "write", 0, value),
             ("elect", node) => run.note(&Note::Leader { node: node.to_owned(), term: 2 }),
             (kind @ ("crash" | "pause"), node) => {
@@ -61,6 +62,14 @@ fn a_missed_write_that_is_never_seen_again_is_neither_a_loss_nor_only_a_stale_re
         let ambiguous = signature(steps);
         assert!(ambiguous.may_be_lost && !ambiguous.covers(&lost), "{steps}");
         assert!(!lost.covers(&ambiguous) && !stale.covers(&ambiguous), "{steps}");
+    }
+}
+
+#[test]
+fn an_unacknowledged_write_that_a_crash_undoes_has_its_own_title() {
+    assert!(signature("attempt 3; n1 3; crash n1; n1 2").describe().contains("a crash undid"));
+    for steps in ["attempt 3; n1 3; n1 2", "write 3; n1 3; crash n1; n1 2"] {
+        assert!(!signature(steps).was_undone, "{steps}");
     }
 }
 

@@ -125,11 +125,29 @@ pub(super) fn stale_read(history: &History, ops: &[EvidenceOp]) -> Option<Signat
             && later.observed != stale.observed
             && matches!(later.observed, Some(Datum::Int(value)) if missed.contains(&value))
     });
+    let is_undone = |write: &Access| {
+        let mut reads = of_key().filter(|it| it.observed == write.written.map(Datum::Int));
+        reads.next_back().and_then(|it| it.acknowledged).is_some_and(|last_read| {
+            window.contains(&last_read) && has_crash_within(history, last_read..stale.invoked)
+        })
+    };
+    let mut newer_writes = of_key().filter(|it| it.written.is_some() && it.written.map(Datum::Int) != stale.observed);
+    let was_undone = !newer_writes.clone().any(is_missed)
+        && newer_writes.any(|it| it.acknowledged.is_none() && is_evidence(it) && is_undone(it));
     Some(Signature {
         role: role_at(history, stale.invoked).map(String::from),
         may_be_lost: !is_seen_again,
+        was_undone,
         ..Signature::new(Anomaly::Stale, None)
     })
+}
+
+fn has_crash_within(history: &History, indexes: std::ops::Range<usize>) -> bool {
+    let model = history.model();
+    let is_crash = |it: &FaultAction| matches!(it.kind, FaultKind::Crash | FaultKind::Power);
+    let crashes = model.faults.iter().filter(|it| it.action.as_ref().is_some_and(is_crash));
+    let mut moments = crashes.filter_map(|it| it.applied).chain(model.exits.iter().map(|it| it.at));
+    moments.any(|at| indexes.contains(&at.index))
 }
 
 /// The role of the node of an invocation, if the system has leaders. A deposed leader may not know

@@ -39,6 +39,9 @@ impl Observation {
             let cause = failure.exit.and_then(|it| it.cause.as_ref());
             failure.log.splice(..0, cause.map(|cause| format!("fatal: {cause}")));
         }
+        // The power failure of a crash state is healed once the node is ready.
+        let has_failed_recovery = self.case.spec.crash_states.is_some()
+            && history.model().faults.last().is_some_and(|it| it.heal().is_none());
         let (mut logs, mut all) = (BTreeMap::new(), Vec::new());
         for mut crash in crashes {
             let op = &crash.ops[0];
@@ -65,7 +68,7 @@ impl Observation {
                 Some(_) => {
                     is_last
                         && signature.exit.is_some()
-                        && (self.case.spec.crash_states.is_some() || stays_down(history, &name))
+                        && (has_failed_recovery || stays_down(history, &name))
                 }
             };
             signature.role = labels.get(node).map(|it| it.role.clone()).filter(|it| !it.is_empty());

@@ -432,7 +432,7 @@ impl KnownFinding {
 impl Symptom {
     /// `lost-3fa2c1`, which is the same in every hunt of the system.
     pub(crate) fn identifier(&self, system: &str) -> String {
-        let signature = Signature { lines: Vec::new(), ..self.signature() };
+        let signature = Signature { lines: Vec::new(), was_undone: false, ..self.signature() };
         let anomaly = serde_json::json!(signature.anomaly);
         format!("{}-{}", anomaly.as_str().unwrap_or_default(), short_hash(&(system, signature)))
     }
