@@ -12,14 +12,14 @@ impl TestCase {
         // Reads of the others consume data or depend on sessions, so they cannot be repeated.
         let is_readable = matches!(
             self.workload.interface,
-            Interface::Kv | Interface::Txn | Interface::Set | Interface::Counter | Interface::Bank
+            Interface::Kv | Interface::Txn | Interface::Set | Interface::Counter | Interface::Bank | Interface::Log
         );
         let reasons = [
             (!self.target.system.is_a_program(), "it needs a system file"),
             (!self.roster().spared.is_empty(), "it kills every node, and some are spared"),
             (self.spec.compose.is_some(), "Compose projects are not supported"),
             (self.workload.uses_revisions(), "revisions and leases differ after a rewind"),
-            (!is_readable, "it needs a kv, txn, set, counter or bank workload"),
+            (!is_readable, "it needs a kv, txn, set, counter, bank or log workload"),
         ];
         reasons.into_iter().find_map(|(applies, why)| applies.then_some(why))
     }

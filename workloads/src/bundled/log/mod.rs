@@ -39,10 +39,9 @@ fn build(settings: &Settings, seed: Seed) -> Result<Phases, SettingsError> {
     settings.validate()?;
     let operations = Keyed::new((), KeyUse::of(settings), seed.stream("workload log"), op)
         .with_distribution(settings)?;
-    let until_end = |op: &Op, entries: &Datum| Some(poll(op.key?, last_offset(entries)? + 1));
     let final_reads = FinalReads::new(FinalReadsOptions::default())
         .looking(|key| poll(key, 0))
-        .following(until_end);
+        .following(targets_core::interfaces::log::next_poll);
     Ok(settings.phases(operations.learning(learn), final_reads, seed))
 }
 

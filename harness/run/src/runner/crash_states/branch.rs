@@ -18,6 +18,7 @@ use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::time::Duration;
 use targets_core::environment::{NodeEvent, NodeNews};
+use targets_core::interfaces::log::next_poll;
 use targets_core::links::NodeId;
 use targets_core::persistence::Survivors;
 
@@ -275,7 +276,23 @@ impl<'a> Branch<'a> {
     fn read_keys(&mut self, driver: &mut dyn NodeDriver, stop: &dyn Fn() -> bool) -> bool {
         let last_key = self.last_key.or(Some(0));
         let mut reads = self.probes.reads.iter().filter(|read| read.key <= last_key);
-        reads.all(|read| self.until_success(driver, &mut std::iter::repeat(read), stop))
+        reads.all(|read| self.read_to_end(driver, read.clone(), stop))
+    }
+
+    /// A log needs several polls. They are bounded, since a broken one may never end.
+    fn read_to_end(&mut self, driver: &mut dyn NodeDriver, mut read: Op, stop: &dyn Fn() -> bool) -> bool {
+        for _ in 0..=self.history().len() {
+            if !self.until_success(driver, &mut std::iter::repeat(&read), stop) {
+                return false;
+            }
+            let history = self.history();
+            let poll = history.events().last().filter(|_| read.f == "poll");
+            match poll.and_then(|it| next_poll(&read, &history.datum(it.value))) {
+                Some(next) => read = next,
+                None => break,
+            }
+        }
+        true
     }
 
     /// A failed write may have taken effect, so each attempt is another one.

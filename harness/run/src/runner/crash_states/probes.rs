@@ -3,7 +3,7 @@
 
 use checkers::final_state::EVERY_NODE_NOTE;
 use checkers_core::history::notes::Phase;
-use checkers_core::history::{EventType, History, Op};
+use checkers_core::history::{Datum, EventType, History, Op};
 use harness_case::TestCase;
 use harness_config::exit::Failure;
 use std::collections::BTreeMap;
@@ -50,6 +50,8 @@ impl<'a> Probes<'a> {
                 _ => {}
             }
         }
+        // After a crash a log is shorter, so its later polls begin elsewhere.
+        reads.retain(|op| op.f != "poll" || op.value == Datum::Int(0));
         // A compare-and-set would expect a value that the crash has lost.
         writes.retain(|(_, op)| {
             op.f == "txn" || op.f != "cas" && !case.workload.looks.contains(&op.f)
