@@ -33,6 +33,19 @@ pub struct Function {
     pub(crate) index: usize,
 }
 
+impl Function {
+    /// Whether Rust, C or C++ reserves its name for the implementation. Slowing such a function
+    /// delays all of a thread's work alike.
+    pub(crate) fn is_of_standard_library(&self) -> bool {
+        let name = self.name.trim_start_matches(['<', '&']);
+        let head = name.split(['<', '(', '>']).next().unwrap_or_default();
+        // In Rust's `<T as Trait>`, the first path decides. C++ may begin with a return type.
+        let mut words = head.split(' ');
+        let path = if self.name.starts_with('<') { words.find(|it| it.contains("::")) } else { words.next_back() };
+        ["_", "std::", "core::", "alloc::"].iter().any(|it| path.unwrap_or("_").starts_with(it))
+    }
+}
+
 pub struct Program {
     /// Disjoint, and in the order of their addresses.
     functions: Vec<Function>,
@@ -243,4 +256,27 @@ fn symbols(elf: &Elf<'_>) -> Vec<Function> {
         Some(Function { name: name.into_owned(), range, index: 0 })
     });
     functions.collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::Function;
+
+    #[test]
+    fn functions_of_the_standard_library_are_told_from_those_of_the_system() {
+        for (name, is_standard) in [
+            ("std::time::Instant::now", true),
+            ("<&mut I as core::iter::Iterator>::next", true),
+            ("<[T]>::to_vec", true),
+            ("void std::vector<db::Key>::grow(int)", true),
+            ("__rust_alloc", true),
+            ("<store::Table as core::ops::Drop>::drop", false),
+            ("db::Log::Append(std::string)", false),
+            ("raft.(*node).run", false),
+            ("mdb_put", false),
+        ] {
+            let function = Function { name: name.to_owned(), range: 0..1, index: 0 };
+            assert_eq!(function.is_of_standard_library(), is_standard, "{name}");
+        }
+    }
 }

@@ -182,7 +182,8 @@ impl Tracer {
     ) -> Option<(OneShots, Option<BlockMap>)> {
         if self.job.profiles && self.job.program.as_ref() == Some(id) {
             let program = Program::read(executable).ok()?;
-            let entries = OneShots::new(program.own_functions().map(|it| it.range.start));
+            let functions = program.own_functions().filter(|it| !it.is_of_standard_library());
+            let entries = OneShots::new(functions.map(|it| it.range.start));
             self.profile = Some(Profile::new(program));
             return Some((entries, None));
         }
