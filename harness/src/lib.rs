@@ -94,6 +94,12 @@ pub fn main_with(own: &'static [Target]) -> ExitCode {
         targets_tracer::virtual_time::serve_machine();
         return ExitCode::SUCCESS;
     }
+    if let [_, flag, program, arguments @ ..] = &words[..]
+        && flag == targets::external::STDIO_NODE_FLAG
+    {
+        let error = targets::external::become_stdio_node(program, arguments);
+        return exit::conclude(Err(Failure::SetUp(format!("cannot start {}: {error}", program.display()))));
+    }
     if words.len() == 2 && words[1] == targets::external::CLIENTS_FLAG {
         let served = targets::external::serve_clients().map_err(|error| error.to_string());
         return exit::conclude(served.map(|()| exit::Ending::Valid).map_err(Failure::SetUp));

@@ -1,15 +1,15 @@
-"""Serves an embedded storage engine over HTTP, so that its crash states can be checked.
+"""A node that runs an embedded storage engine, and reads its requests from standard input.
 
-    engines.py ENGINE ADDRESS DIRECTORY
+    engines.py ENGINE DIRECTORY exit|continue
 
-An engine whose name ends in `-nosync` acknowledges writes without syncing them.
+An engine whose name ends in `-nosync` acknowledges writes without syncing them. The last argument says what the node
+does after an error.
 """
 
 import importlib
+import json
 import os
-import socket
 import sys
-import threading
 from collections.abc import Callable
 from typing import Any
 
@@ -17,7 +17,7 @@ Engine = tuple[Callable[[bytes], bytes | None], Callable[[bytes, bytes], object]
 
 
 def open_sqlite(journal_mode: str, syncs: bool) -> Engine:
-    database = importlib.import_module("sqlite3").connect("kv.db", isolation_level=None, check_same_thread=False)
+    database = importlib.import_module("sqlite3").connect("kv.db", isolation_level=None)
     database.execute(f"pragma synchronous = {'extra' if syncs else 'off'}")
     database.execute(f"pragma journal_mode = {journal_mode}")
     database.execute("pragma wal_autocheckpoint = 50")
@@ -70,29 +70,18 @@ def open_rocksdb(syncs: bool) -> Engine:
     return database.get, database.put
 
 
-def answer(client: socket.socket, engine: Engine, lock: threading.Lock) -> None:
-    """Answers `GET /KEY` and `PUT /KEY/VALUE`."""
+def perform(engine: Engine, request: dict[str, Any]) -> str | None:
     get, put = engine
-    with client, client.makefile("rb") as lines:
-        for line in lines:
-            if not line.startswith((b"GET /", b"PUT /")):
-                continue
-            key, _, value = line.split()[1][1:].partition(b"/")
-            with lock:
-                try:
-                    if value:
-                        put(key, value)
-                    body = b"" if value else get(key)
-                except Exception as error:  # noqa: BLE001 - RocksDB raises no narrower type.
-                    # After an I/O error, only a recovery can tell what the disk holds.
-                    print(f"fatal: {error!r}", file=sys.stderr, flush=True)
-                    os._exit(1)
-            status, body = (b"404 Not Found", b"") if body is None else (b"200 OK", body)
-            client.sendall(b"HTTP/1.1 %s\r\nContent-Length: %d\r\n\r\n%s" % (status, len(body), body))
+    key = str(request["key"]).encode()
+    if request["f"] == "write":
+        put(key, str(request["value"]).encode())
+        return None
+    value = get(key)
+    return None if value is None else value.decode(errors="replace")
 
 
 def main() -> None:
-    name, address, directory = sys.argv[1:]
+    name, directory, on_error = sys.argv[1:]
     os.chdir(directory)
     engines: dict[str, Callable[[bool], Engine]] = {
         "sqlite-journal": lambda syncs: open_sqlite("delete", syncs),
@@ -102,10 +91,16 @@ def main() -> None:
         "turso": open_turso,
         "duckdb": open_duckdb,
     }
-    engine, lock = engines[name.removesuffix("-nosync")](not name.endswith("-nosync")), threading.Lock()
-    listener = socket.create_server((address, 8080))
-    while True:
-        threading.Thread(target=answer, args=(listener.accept()[0], engine, lock)).start()
+    engine = engines[name.removesuffix("-nosync")](not name.endswith("-nosync"))
+    for request in map(json.loads, sys.stdin):
+        try:
+            response = {"type": "ok", "value": perform(engine, request)}
+        except Exception as error:  # noqa: BLE001 - RocksDB raises no narrower type.
+            if on_error == "exit":
+                print(f"fatal: {error!r}", file=sys.stderr, flush=True)
+                os._exit(1)
+            response = {"type": "info", "error": repr(error)}
+        print(json.dumps({"id": request["id"], **response}), flush=True)
 
 
 main()

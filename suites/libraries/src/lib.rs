@@ -1,22 +1,14 @@
-//! Serves an embedded store over HTTP: `GET /KEY` and `PUT /KEY`, on port 8080.
+//! A node that runs an embedded store, and reads its requests from standard input.
 
-use axum::Router;
-use axum::body::Bytes;
-use axum::extract::{Path, State};
-use axum::http::StatusCode;
-use axum::routing::get;
+use serde_json::{Value, json};
 use std::error::Error;
 use std::str::FromStr;
 use std::sync::Arc;
-use tokio::net::TcpListener;
 
 /// Errors of the libraries are only printed.
 pub type Result<T> = std::result::Result<T, Box<dyn Error + Send + Sync>>;
 
 pub trait Store: Send + Sync + Sized + 'static {
-    /// After an I/O error of a storage engine, only a recovery can tell what the disk holds.
-    const EXITS_ON_ERROR: bool = true;
-
     fn open() -> impl Future<Output = Result<Self>>;
 
     fn get(&self, key: String) -> impl Future<Output = Result<Option<Vec<u8>>>> + Send;
@@ -32,45 +24,40 @@ pub fn argument<T: FromStr>(name: &str) -> Result<T> {
     value.ok_or_else(|| format!("the argument {name}=VALUE is missing or invalid").into())
 }
 
+/// With `on-error=exit` the first error ends the node, and with `on-error=continue` it goes on.
 pub fn serve<S: Store>() -> Result<()> {
-    tracing_subscriber::fmt::init();
+    tracing_subscriber::fmt().with_writer(std::io::stderr).init();
     let mut runtime = tokio::runtime::Builder::new_multi_thread();
     // Unoptimized futures need large stacks.
     runtime.worker_threads(4).thread_stack_size(32 << 20).enable_all();
-    runtime.build()?.block_on(listen::<S>())
-}
-
-async fn listen<S: Store>() -> Result<()> {
-    let store = Arc::new(S::open().await?);
-    let routes = Router::new().route("/{key}", get(read::<S>).put(write::<S>)).with_state(store);
-    let listener = TcpListener::bind((argument::<String>("ip")?, 8080)).await?;
-    Ok(axum::serve(listener, routes).await?)
-}
-
-type Response = (StatusCode, Vec<u8>);
-
-async fn read<S: Store>(State(store): State<Arc<S>>, Path(key): Path<String>) -> Response {
-    respond::<S>(store.get(key).await)
-}
-
-async fn write<S: Store>(
-    State(store): State<Arc<S>>,
-    Path(key): Path<String>,
-    value: Bytes,
-) -> Response {
-    // In its own task, so that a client that disconnects does not cancel a commit.
-    let task = tokio::spawn(async move { store.put(key, value.into()).await });
-    respond::<S>(task.await.unwrap_or_else(|panic| Err(panic.into())).map(|()| Some(Vec::new())))
-}
-
-fn respond<S: Store>(result: Result<Option<Vec<u8>>>) -> Response {
-    match result {
-        Ok(Some(body)) => (StatusCode::OK, body),
-        Ok(None) => (StatusCode::NOT_FOUND, Vec::new()),
-        Err(error) if S::EXITS_ON_ERROR => {
-            eprintln!("fatal: {error}");
-            std::process::exit(1)
-        }
-        Err(error) => (StatusCode::SERVICE_UNAVAILABLE, error.to_string().into()),
+    let runtime = runtime.build()?;
+    let exits_on_error = argument::<String>("on-error")? == "exit";
+    let store = Arc::new(runtime.block_on(S::open())?);
+    for line in std::io::stdin().lines() {
+        let (request, store) = (serde_json::from_str::<Value>(&line?)?, Arc::clone(&store));
+        runtime.spawn(async move {
+            let id = request["id"].clone();
+            // In its own task, so that a panic is an error like any other.
+            let result = tokio::spawn(perform(store, request)).await;
+            let response = match result.unwrap_or_else(|panic| Err(panic.into())) {
+                Ok(value) => json!({"id": id, "type": "ok", "value": value}),
+                Err(error) if exits_on_error => {
+                    eprintln!("fatal: {error}");
+                    std::process::exit(1)
+                }
+                Err(error) => json!({"id": id, "type": "info", "error": error.to_string()}),
+            };
+            println!("{response}");
+        });
     }
+    Ok(())
+}
+
+async fn perform<S: Store>(store: Arc<S>, request: Value) -> Result<Option<String>> {
+    let [key, value] = [&request["key"], &request["value"]]
+        .map(|it| it.as_str().map_or_else(|| it.to_string(), String::from));
+    if request["f"] == "write" {
+        return store.put(key, value.into()).await.map(|()| None);
+    }
+    Ok(store.get(key).await?.map(|it| String::from_utf8_lossy(&it).into_owned()))
 }

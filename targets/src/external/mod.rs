@@ -57,6 +57,8 @@ pub use operator::{Operator, StepError};
 #[doc(hidden)]
 pub use pages::PARTIAL_LISTING;
 pub use simulated_clients::{CLIENTS_FLAG, serve_clients};
+#[doc(hidden)]
+pub use start::{STDIO_NODE_FLAG, become_stdio_node};
 pub use steps::{ClusterSteps, FaultCommand, LeaderProbe, Step, Timeout};
 pub use targets_clients::maelstrom::is_missing_key;
 pub use targets_clients::roles::{Role, Topology, TopologyNode, Upgrade};

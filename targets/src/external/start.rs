@@ -15,6 +15,7 @@ use super::supervisor::supervise;
 use nix::errno::Errno;
 use nix::sys::signal::{SigSet, Signal, kill};
 use nix::unistd::{Pid, getpid};
+use std::ffi::{OsStr, OsString};
 use std::io::{self, Write};
 use std::net::{Ipv4Addr, SocketAddr, TcpStream};
 use std::os::unix::process::CommandExt;
@@ -22,7 +23,7 @@ use std::path::Path;
 use std::process::Command;
 use std::time::{Duration, Instant};
 use targets_clients::description::Ready;
-use targets_clients::drivers::{ClientDriver, HttpProbe};
+use targets_clients::drivers::{ClientDriver, HttpProbe, STDIO, start_relay};
 use targets_clients::launch::{command, data_folder, write_files};
 use targets_clients::roles::{Role, Topology, TopologyNode};
 use targets_clients::seat::Seat;
@@ -69,9 +70,14 @@ pub(super) fn become_node(
         // The controller holds back these signals, and a graceful stop needs them.
         SigSet::all().thread_unblock().map_err(|errno| errno.to_string())?;
         // No child of the node, which may be a program that waits for its children.
-        let node = getpid();
-        leave_behind(|| watch(node, asked, &http))
+        let pid = getpid();
+        leave_behind(|| watch(pid, asked, &http))
             .map_err(|errno| format!("cannot fork: {errno}"))?;
+        // After that fork, so that only the node has the ends of its pipes.
+        if description.uses_stdio(&own.role) {
+            start_relay(&mut commands[0].1, node.nodes[me].ip())
+                .map_err(|error| format!("cannot connect its standard input: {error}"))?;
+        }
         Ok(commands)
     };
     match begin().map(<[_; 1]>::try_from) {
@@ -85,7 +91,22 @@ pub(super) fn become_node(
     }
 }
 
+/// The argument with which the simulator starts a `stdio` node, followed by the node's command.
+pub const STDIO_NODE_FLAG: &str = "--sim-stdio-node";
+
+/// Becomes that command. Comes back only if that fails.
+pub fn become_stdio_node(program: &OsStr, arguments: &[OsString]) -> io::Error {
+    let mut command = Command::new(program);
+    let started = start_relay(command.args(arguments), Ipv4Addr::UNSPECIFIED.into());
+    started.err().unwrap_or_else(|| command.exec())
+}
+
 impl SystemFile {
+    /// Whether the nodes of this role get their requests on standard input.
+    pub(super) fn uses_stdio(&self, role: &Role) -> bool {
+        self.client.has(STDIO) && role.serves_clients()
+    }
+
     /// The role of each process on a node, with its name.
     pub(super) fn roles_on<'a>(
         &'a self,
@@ -229,7 +250,10 @@ fn watch(node: Pid, mut questions: Vec<Question>, http: &HttpProbe) {
 
 /// Why a node may not be ready, for its log.
 fn hint(question: &Question) -> String {
-    let Question { address, path, .. } = question;
+    let Question { address, path, driver } = question;
+    if driver.is_some_and(|it| it.name() == STDIO) {
+        return "tribunal: the node has not begun to read its standard input".to_owned();
+    }
     let table = std::fs::read_to_string("/proc/self/net/tcp").unwrap_or_default();
     let open = listeners(&table);
     let listens = open.iter().any(|one| {

@@ -99,8 +99,9 @@ impl UserWorkload {
         if self.operations.values().all(|operation| operation.weight == Some(0)) {
             return Err("[workload] needs an operation with a weight above 0".into());
         }
-        if !driver.starts_processes() && driver.name() != "http" {
-            return Err("[workload] needs an http or program client".into());
+        let speaks_lines = driver.starts_processes() || driver.name() == targets_clients::drivers::STDIO;
+        if !speaks_lines && driver.name() != "http" {
+            return Err("[workload] needs an http, program or stdio client".into());
         }
         for (name, operation) in &self.operations {
             let is_plain = |c: char| c.is_ascii_alphanumeric() || "-_".contains(c);
@@ -108,12 +109,12 @@ impl UserWorkload {
                 _ if name.is_empty() || !name.chars().all(is_plain) => {
                     Err("expected a name of letters, digits, '-' and '_'".into())
                 }
-                Some(_) if driver.starts_processes() => {
+                Some(_) if speaks_lines => {
                     Err("send applies only to the http client".into())
                 }
                 Some(request) => request.check(),
                 None if !operation.headers.is_empty() => Err("headers needs send".into()),
-                None if driver.starts_processes() => Ok(()),
+                None if speaks_lines => Ok(()),
                 None => Err("needs a request, such as send = \"POST /seats\"".into()),
             };
             checked.map_err(|error: ConfigError| {

@@ -9,8 +9,6 @@ const CREATE: &str = "CREATE TABLE IF NOT EXISTS kv (key TEXT PRIMARY KEY, value
 struct Hiqlite(Client);
 
 impl Store for Hiqlite {
-    const EXITS_ON_ERROR: bool = false;
-
     async fn open() -> Result<Self> {
         let node = |(id, ip): (u64, &str)| Node {
             id,

@@ -7,6 +7,7 @@
 //!   address      the URL of a node                          transport, tls   a connection to it
 //!   encoding     key prefixes and string values             request   an operation over HTTP
 //!   wire         a client with one connection to each node, for binary protocols
+//!   lines        the protocol of client programs and of `stdio` nodes
 //!   shorthand    a driver that stands for `http`            sql     transactions in several forms
 //! ```
 //!
@@ -18,6 +19,7 @@ mod config;
 mod connection;
 mod encoding;
 mod error;
+mod lines;
 mod request;
 mod serves;
 mod shorthand;
@@ -43,6 +45,7 @@ pub use program::ProgramClient;
 pub use request::Operation;
 pub use serves::database_interface;
 pub use sql::forms::SqlForms;
+pub use stdio::{NAME as STDIO, start_relay};
 pub use transport::NOT_TRUSTED;
 
 use super::description::Start;
@@ -75,6 +78,7 @@ drivers! {
     program
     redis
     s3
+    stdio
     zookeeper
 }
 

@@ -277,6 +277,6 @@ impl<D: Dialect> WireClient<D> {
 }
 
 /// Whether a connection is open, as far as anybody knows, and nothing is left to be read on it.
-fn is_quiet(wire: &mut Wire) -> bool {
+pub(super) fn is_quiet(wire: &mut Wire) -> bool {
     wire.fill_buf().now_or_never().is_none()
 }

@@ -15,7 +15,7 @@ mod process;
 use super::encoding::{self, Encoding};
 use super::serves::by_operations;
 use super::{ClientConfig, ClientDriver, ConfigError, Connection, Key};
-use crate::answer::{oversized, program_outcome, silence};
+use crate::answer::silence;
 use crate::description::{self, Start};
 use crate::seat::Seat;
 use checkers_core::history::{Datum, Op, Outcome};
@@ -198,11 +198,7 @@ impl ProgramClient {
             }
         };
         match process.ask(op, encoding, self.options.op_timeout, shown).await {
-            Ok(heard) if heard.is_oversized => oversized(interface, op, &heard.line),
-            Ok(mut heard) => {
-                heard.said.get_mut("value").into_iter().for_each(|it| encoding.decode_json(it));
-                program_outcome(interface, op, &heard.said, &encoding.decode(&heard.line))
-            }
+            Ok(heard) => heard.into_outcome(interface, op, encoding),
             Err(why) => silence(interface, op, why.to_owned()),
         }
     }

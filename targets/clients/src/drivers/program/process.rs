@@ -10,22 +10,17 @@
 
 use super::super::PROGRAM_HAS_EXITED;
 use super::super::encoding::Encoding;
-use crate::exact_json;
+use super::super::lines::{Heard, read_line, request_line};
 use checkers_core::history::Op;
-use serde::Serialize;
-use serde_json::{Value, json};
 use std::mem::take;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use targets_core::vec_map::VecMap;
-use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
+use tokio::io::{AsyncWriteExt, BufReader};
 use tokio::process::{Child, ChildStdin, ChildStdout};
 use tokio::sync::{Notify, oneshot};
 use tokio::task::AbortHandle;
 use tokio::time::timeout;
-
-/// The longest line that is read.
-const LINE_BYTES_MAX: u64 = 1 << 20;
 
 /// How much longer than others the operations before the first answer may take: an interpreter
 /// needs a moment, and on a busy machine a long one.
@@ -34,16 +29,6 @@ const STARTS_WITHIN: Duration = Duration::from_secs(10);
 /// A restart would end a program's subscription, so its watches may time out so often in a row.
 const WATCH_TIMEOUTS_MAX: u32 = 5;
 const NO_JSON: &str = "the client program wrote invalid JSON";
-
-/// A line for the program.
-#[derive(Serialize)]
-struct Request<'a> {
-    id: u64,
-    f: &'a str,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    key: Option<Value>,
-    value: Value,
-}
 
 /// A program that runs. It is killed when this is dropped.
 #[derive(Debug)]
@@ -70,15 +55,6 @@ struct State {
     to_send: Vec<u8>,
     /// Why nothing can be asked any more.
     ended: Option<&'static str>,
-}
-
-/// An answer: its line, and what stands in it.
-#[derive(Debug)]
-pub(super) struct Heard {
-    pub(super) line: String,
-    pub(super) said: Value,
-    /// Whether `line` is only the beginning of one that exceeds the limit.
-    pub(super) is_oversized: bool,
 }
 
 impl Process {
@@ -111,8 +87,6 @@ impl Process {
         shown: impl FnOnce(&[u8], &[u8]),
     ) -> Result<Heard, &'static str> {
         let (answer, answered) = oneshot::channel();
-        let (key, value) =
-            (op.key.map(|key| encoding.key_json(key)), encoding.argument(op.f, op.value.to_json()));
         let (id, line, answered_before) = {
             let mut state = self.talk.state();
             if let Some(why) = state.ended {
@@ -120,9 +94,7 @@ impl Process {
             }
             state.asked += 1;
             let id = state.asked;
-            let line = serde_json::to_vec(&Request { id, f: op.f, key, value });
-            let mut line = line.expect("a request holds nothing but data");
-            line.push(b'\n');
+            let line = request_line(Some(id), op, encoding);
             state.to_send.extend_from_slice(&line);
             state.waiting.insert(id, answer);
             (id, line, state.answered)
@@ -185,23 +157,11 @@ impl Talk {
 
     async fn hear_all(&self, mut output: BufReader<ChildStdout>) -> &'static str {
         loop {
-            let mut line = Vec::new();
-            let mut bounded = (&mut output).take(LINE_BYTES_MAX);
-            match bounded.read_until(b'\n', &mut line).await {
-                Ok(0) | Err(_) => return PROGRAM_HAS_EXITED,
-                Ok(_) => {}
-            }
-            let is_oversized = line.len() as u64 == LINE_BYTES_MAX && !line.ends_with(b"\n");
-            // A program that dies while it writes leaves a partial line, which is not a response.
-            let is_sent = is_oversized || line.ends_with(b"\n");
-            let line = String::from_utf8_lossy(&line).into_owned();
-            let parsed = exact_json::parse(&line).ok();
-            let is_json = parsed.is_some();
-            let Some(said) = parsed.or_else(|| malformed_success(&line).filter(|_| is_sent)) else {
-                return NO_JSON;
-            };
+            let Some(line) = read_line(&mut output).await else { return PROGRAM_HAS_EXITED };
+            let Some(heard) = Heard::parse(&line) else { return NO_JSON };
+            let is_json = heard.is_json;
             let mut state = self.state();
-            let id = said["id"].as_u64().filter(|id| (1..=state.asked).contains(id));
+            let id = heard.id().filter(|id| (1..=state.asked).contains(id));
             let Some(id) = id else { return "the client program responded with the wrong id" };
             state.answered += 1;
             state.timeouts = 0;
@@ -209,22 +169,13 @@ impl Talk {
             let answer = state.waiting.remove(&id);
             drop(state);
             if let Some(answer) = answer {
-                let _ = answer.send(Heard { line, said, is_oversized });
+                let _ = answer.send(heard);
             }
             if !is_json {
                 return NO_JSON;
             }
         }
     }
-}
-
-/// A line that reports success and is not JSON, as an answer without a value. Programs write such
-/// lines when they pass on a damaged value, or a `NaN`.
-fn malformed_success(line: &str) -> Option<Value> {
-    let compact: String = line.split_whitespace().collect();
-    let (_, rest) = compact.strip_prefix('{')?.split_once("\"id\":")?;
-    let id: u64 = rest.split(|c: char| !c.is_ascii_digit()).next()?.parse().ok()?;
-    compact.contains("\"type\":\"ok\"").then(|| json!({"id": id, "type": "ok"}))
 }
 
 #[cfg(test)]
