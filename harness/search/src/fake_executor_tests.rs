@@ -5,6 +5,7 @@ use crate::analysis::recipe::Recipe;
 use crate::execution::runner::Runner;
 use crate::findings::finding::Finding;
 use crate::findings::known::KnownFinding;
+use crate::findings::rate::Rate;
 use crate::findings::verify::{Answer, Verifier};
 use crate::hunt::Hunt;
 use crate::shrink::{Listener, ShrinkBudget, Shrinker};
@@ -119,22 +120,28 @@ fn rows_share_the_cpu_time_across_a_resume_and_a_finding_names_its_row() {
 
 /// The result for a bug that needs these steps, and then fails one run in so many.
 fn shrink(scenario: &str, needed: &[&str], one_in: u64) -> Recipe {
-    let case = CaseDraft::parse(["raft", "--scenario", scenario]).unwrap().resolve().unwrap();
     let chances = AtomicU64::new(0);
-    let execute = |case: &TestCase| {
-        let has_steps = needed.iter().all(|it| case.spec.scenario.as_ref().unwrap().contains(it));
-        observation(
-            case,
-            has_steps && chances.fetch_add(1, Ordering::Relaxed).is_multiple_of(one_in),
-        )
+    let fails = |steps: &str| {
+        needed.iter().all(|it| steps.contains(it))
+            && chances.fetch_add(1, Ordering::Relaxed).is_multiple_of(one_in)
     };
+    shrink_run(failing_run(scenario), fails).0
+}
+
+fn failing_run(scenario: &str) -> Observation {
+    observation(&CaseDraft::parse(["raft", "--scenario", scenario]).unwrap().resolve().unwrap(), true)
+}
+
+fn shrink_run(original: Observation, fails: impl Fn(&str) -> bool + Sync) -> (Recipe, Rate) {
+    let case = original.case.clone();
+    let execute = |case: &TestCase| observation(case, fails(case.spec.scenario.as_ref().unwrap()));
     let mut runner = Runner::new(std::path::PathBuf::new(), &case.environment, Some(1), &|| false);
     runner.fake_executor = Some(&execute);
-    let (original, mut best) = (observation(&case, true), None);
+    let mut best = None;
     let faults = original.steps.len();
-    let mut improved = |recipe: &Recipe, _: Option<&mut _>, _| {
+    let mut improved = |recipe: &Recipe, _: Option<&mut _>, rate| {
         assert!(recipe.faults() <= faults, "{:?}", recipe.lines());
-        best = Some(recipe.clone());
+        best = Some((recipe.clone(), rate));
     };
     let listener = Listener { improved: &mut improved, progress: &mut |_| {} };
     assert!(
@@ -168,6 +175,38 @@ fn a_shrink_reduces_the_victims_and_the_strength() {
         let recipe = shrink("power-off n1 n2 n3", &[needed], 1);
         assert_eq!(recipe.steps[0].kind.print(&recipe.roster), expected);
     }
+}
+
+#[test]
+fn a_smaller_scenario_that_failed_by_luck_is_given_up() {
+    let is_lucky = AtomicBool::new(true);
+    let fails = |steps: &str| {
+        steps.contains("kill n2") || steps.contains("pause n2") && is_lucky.swap(false, Ordering::Relaxed)
+    };
+    let (recipe, rate) = shrink_run(failing_run("kill n2"), fails);
+    assert!(!is_lucky.into_inner());
+    assert_eq!((&*recipe.steps[0].fault, rate), ("kill", Rate { failed: 10, runs: 10 }));
+}
+
+#[test]
+fn a_random_error_becomes_a_step_at_the_operation_that_it_hit() {
+    let mut original = failing_run("disk-errors for 1s");
+    let hit = serde_json::json!([{
+        "event": {"kind": "file", "is_after": false, "operation": "write", "path": "merged"},
+        "while_starting": false, "has_failed": true, "times": 1,
+    }]);
+    original.events.events = serde_json::from_value(hit.clone()).unwrap();
+    original.events.hits = serde_json::from_value(hit).unwrap();
+    let fails = |steps: &str| steps.contains("before write merged") && steps.contains("fail");
+    assert_eq!(shrink_run(original, fails).1, Rate { failed: 10, runs: 10 });
+}
+
+#[test]
+fn a_rare_failure_without_faults_gets_a_run_that_is_long_enough() {
+    let is_long = regex::Regex::new(r"wait [2-9]\ds").unwrap();
+    let (recipe, rate) = shrink_run(failing_run("wait 2s; end"), |steps| is_long.is_match(steps));
+    assert_eq!(rate, Rate { failed: 10, runs: 10 });
+    assert!(recipe.running_ms_per_failure > Some(9000));
 }
 
 /// Minimizes a failure of a bug with this rate as a hunt does. If that gives it a measured rate,

@@ -6,7 +6,7 @@ use harness_store::RunDir;
 use nemesis::registry::{self, FaultType, Feature};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
-use targets_core::events::{EventCount, EventHub};
+use targets_core::events::{EventCount, EventHub, HitOperation};
 
 const FILE: &str = "events.json";
 
@@ -15,6 +15,8 @@ pub struct EventsFile {
     /// Each event as a step names it, for people.
     steps: Vec<String>,
     pub events: Vec<EventCount>,
+    #[serde(default)]
+    pub hits: Vec<HitOperation>,
     /// Hashes of the sequences of message sizes between the nodes.
     #[serde(default)]
     pub message_sequences: Vec<u16>,
@@ -53,6 +55,7 @@ impl EventsFile {
         let events = hub.map(EventHub::counts).unwrap_or_default();
         Self {
             message_sequences: hub.map(EventHub::message_sequences).unwrap_or_default(),
+            hits: hub.map(EventHub::hits).unwrap_or_default(),
             satisfied_assertions: Vec::new(),
             steps: events.iter().map(|count| count.event.in_step(count.while_starting)).collect(),
             events,

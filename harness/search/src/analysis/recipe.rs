@@ -46,6 +46,8 @@ pub struct Recipe {
     pub(crate) skips_missing_events: bool,
     /// Whether steps refer to nodes by their relations, and not by their names.
     pub(crate) is_relative: bool,
+    /// How long it has run for each failure, if it has no faults and was made longer.
+    pub(crate) running_ms_per_failure: Option<u64>,
     pub(crate) roster: Roster,
 }
 
@@ -75,6 +77,7 @@ impl Recipe {
             warm_up_ms: 0,
             shift_ms: 0,
             skips_missing_events: false,
+            running_ms_per_failure: None,
             is_relative,
             roster,
         }

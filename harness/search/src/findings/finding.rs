@@ -66,6 +66,9 @@ pub struct Finding {
     /// The command that runs the scenario, without `--scenario`.
     pub command: Vec<String>,
     pub rate: Rate,
+    /// Of a rare failure without faults.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub running_ms_per_failure: Option<u64>,
     pub is_minimized: bool,
     /// How many of its other cases were minimized too.
     pub retries: usize,
@@ -199,7 +202,7 @@ impl Finding {
         directory: &Path,
     ) -> Option<String> {
         (self.scenario, self.faults, self.rate) = (recipe.lines(), recipe.steps.len(), rate);
-        self.rounds = recipe.rounds;
+        (self.rounds, self.running_ms_per_failure) = (recipe.rounds, recipe.running_ms_per_failure);
         self.causes = recipe.steps.iter().map(Cause::of).collect();
         self.command = recipe.command().unwrap_or_default();
         let observed = observed?;

@@ -32,6 +32,11 @@ impl std::ops::Add for Rate {
 }
 
 impl Rate {
+    /// It is 0 only without failures.
+    pub(crate) fn percent(self) -> usize {
+        self.failed.saturating_mul(100).div_ceil(self.runs.max(1))
+    }
+
     pub(crate) fn needs_more_runs(self, batch_size: usize) -> bool {
         self.failed < FAILURES_WANTED.min(batch_size) && self.runs < BATCHES_MAX * batch_size
     }

@@ -81,7 +81,12 @@ impl Finding {
             }
             0 => format!("{state} {faults}; its reproduction rate was not measured"),
             runs if self.rate.failed == 0 => format!("{faults}; not reproduced in {runs} runs"),
-            runs => format!("{state} {faults}; reproduced in {} of {runs} runs", self.rate.failed),
+            runs => {
+                let seconds = self.running_ms_per_failure.map(|ms| ms.div_ceil(1000));
+                let interval = seconds.map(|it| format!(", about once in {it} s of running"));
+                let (failed, interval) = (self.rate.failed, interval.unwrap_or_default());
+                format!("{state} {faults}; reproduced in {failed} of {runs} runs{interval}")
+            }
         }
     }
 

@@ -10,6 +10,7 @@
 //! of processes as a scenario. Where runs repeat exactly, [`passes`] removes single operations,
 //! and in memory it edits faults of any origin as a [`timeline`].
 
+mod aiming;
 mod ddmin;
 mod done;
 mod edit;

@@ -135,6 +135,8 @@ pub struct Shrinker<'a> {
     pub(super) passed: BTreeMap<Identity, usize>,
     /// That of the best case.
     pub(super) rate: Rate,
+    /// The scenarios that have shown the symptom, in order, each with its rate as far as known.
+    pub(super) adopted: Vec<(Recipe, Rate)>,
     /// How often the best case takes its steps, which it may need in order to fail.
     pub(super) best_rounds: usize,
     /// The length of the main phase of its failing run.
@@ -188,6 +190,7 @@ impl<'a> Shrinker<'a> {
             passed: BTreeMap::new(),
             rate: Rate::default(),
             needs_more_time: false,
+            adopted: Vec::new(),
             best_rounds: 1,
             best_main_ms: original.main_ms,
             on_other_symptom: &|_, _| {},
@@ -312,7 +315,14 @@ impl<'a> Shrinker<'a> {
         self.best_main_ms = observed.as_ref().map_or(self.best_main_ms, |it| it.main_ms);
         // If a candidate has shown that a stale read was a loss, later ones have to show that too.
         if let Some((symptom, _)) = observed.as_ref().and_then(|it| it.violation.clone()) {
+            if !symptom.is_repeated_by(&self.symptom) {
+                self.adopted.clear();
+            }
             self.symptom = symptom;
+        }
+        if !self.best.case.is_simulated() {
+            self.adopted.retain(|it| it.0.identity() != recipe.identity());
+            self.adopted.push((recipe.clone(), rate));
         }
         if let Some(caused_by) = observed.as_ref().and_then(Observation::caused_by) {
             self.caused_by = caused_by;

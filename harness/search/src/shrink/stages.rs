@@ -81,12 +81,15 @@ impl<'a> Shrinker<'a> {
             ],
             (false, false) => vec![
                 Self::reproduce,
+                Self::make_reliable_first,
                 Self::remove_all_steps,
                 Self::remove_steps,
                 Self::simplify_steps,
                 Self::weaken_steps,
                 Self::measure_rate,
                 Self::make_reliable,
+                Self::lengthen_run_without_faults,
+                Self::return_to_reliable,
                 Self::extend_measurement,
             ],
         };

@@ -57,12 +57,14 @@ impl Shrinker<'_> {
         let (whole, steps) = (self.recipe.clone(), self.recipe.uninterrupted_steps(evidence_ms));
         let compact = Recipe { is_compact: true, ..whole.clone() };
         let guesses = likely_causes(&steps, &self.original.evidence_ms);
-        let guesses = Vec::from_iter(guesses.iter().map(|it| compact.with_steps(it)));
+        let mut guesses = Vec::from_iter(guesses.iter().map(|it| compact.with_steps(it)));
         // A bug may also need the state that a longer run builds up, or a particular node.
         let mut others = vec![whole.clone(), Recipe { is_relative: false, ..whole.clone() }];
         others.extend(
             guesses.get(1).into_iter().chain([&whole]).flat_map(|it| self.likelier_variants(it)),
         );
+        let aimed = guesses.iter().map(|it| self.aimed_errors(it)).find(|it| !it.is_empty());
+        guesses.splice(1..1, aimed.unwrap_or_default());
         if self.adopt_first(&guesses, 1).is_none() {
             self.adopt_first(&others, 2);
         }

@@ -79,10 +79,7 @@ impl Admission {
         if let Some((bytes, (smallest, largest))) =
             free_bytes.zip(spec.value_size).filter(|_| self.pinned.value_size.is_none())
         {
-            // Each node may keep a value in its log, its tables and a snapshot.
-            let copies =
-                3 * u64::from(spec.nodes) * u64::from(spec.rate.unwrap_or(0)) * spec.time.as_secs();
-            let limit = bytes.checked_div(copies).unwrap_or(0).min(largest.into()) as u32;
+            let limit = bytes.checked_div(stored_values(spec)).unwrap_or(0).min(largest.into()) as u32;
             spec.value_size = (limit >= smallest).then_some((smallest, limit));
         }
         draft.resolve()
@@ -103,4 +100,14 @@ impl Admission {
         spec.ops_per_key = self.pinned.ops_per_key.unwrap_or(spec.ops_per_key);
         spec.mix = self.pinned.mix.unwrap_or(spec.mix);
     }
+}
+
+/// Each node may keep a value in its log, its tables and a snapshot.
+fn stored_values(spec: &CaseSpec) -> u64 {
+    3 * u64::from(spec.nodes) * u64::from(spec.rate.unwrap_or(0)) * spec.time.as_secs()
+}
+
+pub(crate) fn fits_on_disk(spec: &CaseSpec, free_bytes: Option<u64>) -> bool {
+    let sizes = free_bytes.zip(spec.value_size);
+    sizes.is_none_or(|(free, (_, largest))| stored_values(spec).saturating_mul(largest.into()) <= free)
 }

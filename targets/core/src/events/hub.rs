@@ -25,6 +25,9 @@ struct State {
     armed: VecMap<u64, Armed>,
     last_id: u64,
     message_sequences: BTreeSet<u16>,
+    /// The last file operation of each node, and whether the node was starting.
+    last_operations: BTreeMap<NodeId, (Event, bool)>,
+    hits: BTreeSet<HitOperation>,
     /// The time, if it is simulated.
     virtual_now: Option<Instant>,
 }
@@ -51,6 +54,12 @@ impl Phase {
 impl State {
     fn now(&self) -> Instant {
         self.virtual_now.unwrap_or_else(Instant::now)
+    }
+
+    fn add_hit(&mut self, (event, while_starting): (Event, bool), has_failed: bool) {
+        if self.hits.len() < KINDS_MAX {
+            self.hits.insert(HitOperation { event, while_starting, has_failed });
+        }
     }
 
     fn enter_context(&mut self, node: NodeId, context: Context) {
@@ -133,6 +142,16 @@ pub struct EventCount {
     /// The same, with those within 200 ms counted once.
     #[serde(default)]
     pub bursts: u64,
+}
+
+/// A kind of file operation that a fault has hit without waiting for it.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[doc(hidden)]
+pub struct HitOperation {
+    pub event: Event,
+    pub while_starting: bool,
+    /// Whether it got an error. Otherwise it was the last one before a crash.
+    pub has_failed: bool,
 }
 
 impl Event {
@@ -277,6 +296,7 @@ impl EventHub {
         if let Some(key) = masked.map(|masked| (masked, is_starting))
             && (state.counts.len() < kinds_max || state.counts.contains_key(&key))
         {
+            state.last_operations.extend(event.is_of_file().then(|| (node, key.clone())));
             state.counts.entry(key).or_default().add(now);
         }
         let has_fired = state.armed.values().any(|armed| armed.fired_on == Some(node));
@@ -301,6 +321,21 @@ impl EventHub {
         let (sender, receiver) = channel();
         armed.held = Some((thread?, sender));
         Some(HeldOperation(receiver.into()))
+    }
+
+    /// Reports that a fault of the whole disk has failed this operation.
+    #[doc(hidden)]
+    pub fn operation_fails(&self, node: NodeId, event: &Event) {
+        let mut state = self.state();
+        let phase = state.phases.get(&node).filter(|it| !matches!(it, Phase::Dying { .. }));
+        if let Some(operation) = event.masked().zip(phase.map(|it| it.is_starting())) {
+            state.add_hit(operation, true);
+        }
+    }
+
+    #[doc(hidden)]
+    pub fn hits(&self) -> Vec<HitOperation> {
+        self.state().hits.iter().cloned().collect()
     }
 
     /// Everything that was seen.
@@ -361,9 +396,12 @@ impl EventHub {
         if let Some(phase) = self.state().phases.get_mut(&node) {
             *phase = Phase::Dying { was_starting: phase.is_starting() };
         }
+        let last_operation = self.state().last_operations.remove(&node);
         if let Some((thread, fail)) = self.take_held(node) {
             kill(thread);
             let _ = fail.send(Release::Abandon);
+        } else if let Some(operation) = last_operation {
+            self.state().add_hit(operation, false);
         }
     }
 }

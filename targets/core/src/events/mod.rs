@@ -11,7 +11,7 @@ mod hub;
 mod pattern;
 
 pub use hub::{ArmedTrigger, EventCount, EventHub, Trigger};
-pub use hub::{HeldOperation, Release};
+pub use hub::{HeldOperation, HitOperation, Release};
 pub use pattern::{mask_line, mask_message, mask_path};
 
 pub use pattern::path_matches;

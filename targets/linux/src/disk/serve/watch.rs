@@ -72,18 +72,19 @@ impl Server {
         let (Some(watch), Some(path), Some(_)) = (self.watch.clone(), watched, thread) else {
             return respond(perform(self, false));
         };
-        let observe = move |is_after| {
-            let event = Event::File { is_after, operation, path: path.clone() };
-            watch.hub.observe_held(watch.node, &event, thread)
-        };
-        let before = observe(false);
+        let event = move |is_after| Event::File { is_after, operation, path: path.clone() };
+        let before = watch.hub.observe_held(watch.node, &event(false), thread);
         let finish = move |server: &Self, release| {
             let result = match release {
                 Release::Abandon => Err(system(UNPLUGGED)),
                 _ => perform(server, release == Release::Fail),
             };
+            let error = result.as_ref().err().and_then(io::Error::raw_os_error);
+            if release == Release::Proceed && matches!(error, Some(UNPLUGGED | libc::ENOSPC)) {
+                watch.hub.operation_fails(watch.node, &event(false));
+            }
             match (result.is_ok() && FileOperation::ALL.contains(&operation))
-                .then(|| observe(true))
+                .then(|| watch.hub.observe_held(watch.node, &event(true), thread))
                 .flatten()
             {
                 None => respond(result),
