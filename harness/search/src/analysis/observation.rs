@@ -188,6 +188,8 @@ impl Observation {
             (!observed.case.retry_limits().is_empty()).then(|| Attempt::has_retry(&history));
         if observed.case.spec.attempt.is_some() {
             observed.attempt = AttemptResult::all_in(&history).last().map(|(_, it)| it);
+        }
+        if observed.case.is_service() {
             observed.calls = Calls::all_in(&history).last().map(|(_, it)| it);
         }
         let evaluations = verify::Evaluation::all_in(&history);

@@ -11,6 +11,7 @@ mod summary;
 use super::{Knowledge, Proposal, Strategy};
 use crate::analysis::observation::Observation;
 use crate::analysis::symptom::Cause;
+use crate::space::calls;
 use checkers_core::reason::Reason;
 use checkers_core::service::calls::{Calls, NEVER_CONTACTED};
 use checkers_core::service::exploration::{AttemptResult, Recovery};
@@ -155,7 +156,7 @@ impl Strategy for Explorer {
             return;
         };
         let mut calls = observed.calls.iter().flat_map(|it| &it.calls);
-        let call = calls.find(|it| steps::describe(it) == attempt.call);
+        let call = calls.find(|it| calls::describe(it) == attempt.call);
         if call.is_none_or(|it| it.distinct_requests < baseline_requests) {
             attempt.state = State::Vanished;
         }
@@ -238,7 +239,7 @@ impl Exploration {
         let planned = BTreeSet::from_iter(self.attempts.iter().map(|it| it.step.clone()));
         let mut new = Vec::new();
         for call in calls.calls.iter().filter(|it| it.distinct_requests + it.distinct_replies > 0) {
-            let (name, caller) = (steps::describe(call), Caller::of(call, calls));
+            let (name, caller) = (calls::describe(call), Caller::of(call, calls));
             let steps = steps::of_call(call, &roster, faults);
             self.has_workers |= caller == Caller::Worker;
             let is_recent = |ms| 2 * Duration::from_millis(ms) < case.spec.settle;

@@ -46,7 +46,7 @@ use std::time::Duration;
 use targets_core::seed::Seed;
 use targets_systems::catalogue::Interface;
 use witness::{Configuration, Witness};
-use work_list::{Assignment, Point};
+use work_list::{Assignment, Place, Point};
 use writer::Writer;
 
 /// What `--time` leaves beyond the steps. It ends a case whose steps wait for a leader in vain.
@@ -173,7 +173,10 @@ impl Grammar {
                 let witness = first.witness().filter(|it| {
                     !first.is_repeated || !coverage.is_in_most_cases(&it.event, it.while_starting)
                 });
-                configuration = witness.map_or(configuration, |it| it.configuration);
+                configuration = match first.place {
+                    Place::Call(.., of_call) => of_call,
+                    _ => witness.map_or(configuration, |it| it.configuration),
+                };
                 if witness.is_none() {
                     points.retain(|it| {
                         it.witness().is_none_or(|it| {

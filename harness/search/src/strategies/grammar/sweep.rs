@@ -5,8 +5,11 @@ use super::actions::{action_of, torn_crash};
 use super::dimensions::{Aftermath, Effect, Ending, Span, Trigger, Victim};
 use super::rows::at_once;
 use super::witness::{Provocation, Witness};
-use super::work_list::{Point, WorkList};
+use super::work_list::{Place, Point, WorkList};
 use super::writer::{Choice, STEPS_MAX, Writer};
+use crate::space::calls;
+use checkers_core::service::calls::Call;
+use targets_core::connections::{ConnectionEffect, Replies};
 use crate::space::fault_admission::intercepts;
 use nemesis::scenario::step::{Action, EventStep, StepKind, Target};
 
@@ -77,21 +80,42 @@ impl Writer<'_> {
     }
 
     fn append_point(&mut self, point: &Point) -> Option<()> {
-        let Some((witness, step)) = &point.at_event else {
-            let action = action_of(&point.name, &self.roster)?;
-            let (effect, victim, length) = match action.is(intercepts) {
-                true => (Effect::Interception, Victim::All, Span::Seconds),
-                false => (Effect::Named, Victim::Leader, Span::Failover),
-            };
-            return [victim, Victim::Any, Victim::Follower].into_iter().find_map(|victim| {
-                let (trigger, delay) = (Trigger::Overlap, Span::Instant);
-                self.append_action(
-                    Choice { trigger, delay, effect, victim, length },
-                    action.clone(),
-                )
-            });
+        match &point.place {
+            Place::Anywhere => self.append_alone(action_of(&point.name, &self.roster)?),
+            Place::Call(call, effect, _) => self.append_at_call(call, *effect, point.is_repeated),
+            Place::Event(witness, step) => {
+                let step = self.with_timing((**step).clone(), witness, point.is_repeated);
+                self.append_at_event(&step, witness)
+            }
+        }
+    }
+
+    fn append_alone(&mut self, action: Action) -> Option<()> {
+        let (effect, victim, length) = match action.is(intercepts) {
+            true => (Effect::Interception, Victim::All, Span::Seconds),
+            false => (Effect::Named, Victim::Leader, Span::Failover),
         };
-        let step = self.with_timing(step.clone(), witness, point.is_repeated);
+        [victim, Victim::Any, Victim::Follower].into_iter().find_map(|victim| {
+            let (trigger, delay) = (Trigger::Overlap, Span::Instant);
+            self.append_action(Choice { trigger, delay, effect, victim, length }, action.clone())
+        })
+    }
+
+    fn append_at_call(&mut self, call: &Call, effect: ConnectionEffect, is_repeated: bool) -> Option<()> {
+        // Statements of one name may play different parts in a request.
+        let count = if is_repeated { self.picker.stream.spread(1, 32) as u32 } else { 4 };
+        let mut step = calls::step_at(call, effect, Replies::First(count), &self.roster)?;
+        // A reply is late only once its caller has given up.
+        let timeout_ms = self.case.spec.op_timeout.as_millis() as u64;
+        let late_ms = if effect == ConnectionEffect::HoldReply { timeout_ms } else { 0 };
+        step.set_length_ms((ERROR_HANDLING_MS + late_ms).min(self.longest_ms));
+        self.admit(&step)?;
+        self.wait(0);
+        self.append_fault(step);
+        Some(())
+    }
+
+    fn append_at_event(&mut self, step: &EventStep, witness: &Witness) -> Option<()> {
         // A leader's operations decide what is acknowledged.
         let prefers_leader =
             self.profile.victims > 1 && !step.is_in_background && self.picker.one_in(2);
@@ -100,7 +124,7 @@ impl Writer<'_> {
         let mut variants =
             targets.map(|target| StepKind::AtEvent(EventStep { target, ..step.clone() }));
         let admitted = variants.find(|it| self.admit(it).is_some())?;
-        self.coverage.count_armed(&step);
+        self.coverage.count_armed(step);
         if let Some(interval_ms) = witness.interval_ms() {
             self.wait(0);
             self.now_ms += interval_ms / 2;

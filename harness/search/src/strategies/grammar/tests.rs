@@ -243,6 +243,27 @@ fn every_point_is_tried_under_its_own_configuration_or_is_listed_as_unreachable(
 }
 
 #[test]
+fn each_kind_of_call_is_a_point_until_a_fault_has_hit_it() {
+    let roles = "[roles.api]\n[roles.db]\nclients = false\nport = 5432\n";
+    let (grammar, mut knowledge) = calibrated_with(roles, "--faults lost-replies");
+    let mut seen = Observation::without_history(grammar.base.clone().resolve().unwrap(), CaseOutcome::Valid);
+    let call = |name: &str, faults| json!({"caller": "api", "server": "db", "name": name, "count": 9, "faults": faults});
+    let calls = [call("COMMIT", json!({})), call("SELECT", json!({"lost-replies": 1})), call("a\"; wipe db", json!({}))];
+    seen.calls = serde_json::from_value(json!({"calls": calls})).unwrap();
+    grammar.observe(&seen, &mut knowledge);
+    let profile = knowledge.profile.clone().unwrap();
+    let progress = knowledge.work_list.progress(&profile).unwrap();
+    assert_eq!(progress.remaining, ["lost-replies", "COMMIT from api to db: lost-replies"]);
+
+    let endless = Vec::from_iter((0..300).map(|it| call(&format!("GET{it}"), json!({}))));
+    seen.calls = serde_json::from_value(json!({"calls": endless})).unwrap();
+    let mut list = knowledge.work_list.clone();
+    list.observe(&seen, true);
+    assert!(list.progress(&profile).is_some_and(|it| it.is_truncated && it.total == 201));
+    assert!(faults_of(&cases((grammar, knowledge), &[])).concat().contains("COMMIT"));
+}
+
+#[test]
 fn shards_begin_with_different_points() {
     let profile = calibrated("").1.profile.unwrap();
     let [first, second] = ["1/2", "2/2"].map(|shard| {

@@ -1,21 +1,28 @@
 //! The fault points of a system, and which of them have been tried. Pure.
 //!
-//! A fault point is an action at one occurrence of an event, or an allowed fault by itself.
+//! A fault point is an action at one occurrence of an event, a fault of one kind of call, or an
+//! allowed fault by itself.
 
 use super::witness::{Configuration, Witness};
 use crate::analysis::observation::Observation;
 use crate::analysis::symptom::Cause;
+use crate::space::calls;
+use checkers_core::service::calls::Call;
+use nemesis::registry::name_of_connection_fault;
+use targets_core::connections::{ConnectionEffect, Replies};
 use crate::space::coverage::action_label;
 use crate::space::profile::Profile;
 use harness_config::shard::Shard;
 use harness_run::executor::outcome::CaseOutcome;
 use nemesis::scenario::step::{Action, EventStep, Target};
 use serde::{Deserialize, Serialize};
+use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet};
 use targets_core::seed::Stream;
 
 /// These bound the list, whatever a system logs and however it names its files.
 const EVENTS_MAX: usize = 1000;
+const CALLS_MAX: usize = 200;
 const SCENARIOS_MAX: usize = 32;
 const POINTS_MAX: usize = 30_000;
 
@@ -34,6 +41,9 @@ pub(crate) struct WorkList {
     pub(super) witnesses: BTreeMap<String, Witness>,
     /// The steps that witnesses refer to.
     pub(super) scenarios: BTreeMap<String, Vec<String>>,
+    /// Each kind of call, with the configuration that first produced it.
+    #[serde(default)]
+    calls: BTreeMap<String, (Call, Option<Configuration>)>,
     tries: BTreeMap<String, Tries>,
     /// The runs of discovery that were begun, and the latest ones that found no new event.
     pub(super) discoveries: usize,
@@ -72,20 +82,33 @@ pub(super) struct Assignment {
 #[derive(Clone, Debug)]
 pub(super) struct Point {
     pub(super) name: String,
-    /// Nothing for a fault by itself.
-    pub(super) at_event: Option<(Witness, EventStep)>,
+    pub(super) place: Place,
     pub(super) is_repeated: bool,
+}
+
+#[derive(Clone, Debug)]
+pub(super) enum Place {
+    /// A fault by itself.
+    Anywhere,
+    Event(Box<Witness>, Box<EventStep>),
+    Call(Call, ConnectionEffect, Option<Configuration>),
 }
 
 impl Point {
     pub(super) fn witness(&self) -> Option<&Witness> {
-        self.at_event.as_ref().map(|it| &it.0)
+        let Place::Event(witness, _) = &self.place else { return None };
+        Some(witness)
     }
 
     fn cause(&self) -> Cause {
-        let Some((_, step)) = &self.at_event else { return Cause::new(&self.name, false) };
-        let event = Some((step.event.clone(), step.while_starting));
-        Cause { event, ..Cause::new(step.action.name(), step.hits_all) }
+        match &self.place {
+            Place::Anywhere => Cause::new(&self.name, false),
+            Place::Call(_, effect, _) => Cause::new(name_of_connection_fault(*effect), false),
+            Place::Event(_, step) => {
+                let event = Some((step.event.clone(), step.while_starting));
+                Cause { event, ..Cause::new(step.action.name(), step.hits_all) }
+            }
+        }
     }
 }
 
@@ -109,10 +132,21 @@ fn name_of(step: &EventStep) -> String {
     )
 }
 
+fn name_at_call(call: &Call, fault: &str) -> String {
+    format!("{}: {fault}", calls::describe(call))
+}
+
 impl WorkList {
     fn points(&self, profile: &Profile) -> Vec<(Point, Tries)> {
         let faults = profile.faults.iter().filter(|it| !it.contains('@'));
-        let mut points = Vec::from_iter(faults.map(|name| (name.clone(), None)));
+        let mut points = Vec::from_iter(faults.map(|name| (name.clone(), Place::Anywhere)));
+        for (call, configuration) in self.calls.values() {
+            // Of the two error responses, the one after which the request has taken effect stays.
+            let effects = BTreeMap::from_iter(calls::effects_on(call).map(|it| (name_of_connection_fault(it), it)));
+            points.extend(effects.into_iter().filter(|it| profile.allows(it.0)).map(|(fault, effect)| {
+                (name_at_call(call, fault), Place::Call(call.clone(), effect, *configuration))
+            }));
+        }
         for witness in self.witnesses.values() {
             let Witness { event, while_starting, repetitions, .. } = witness;
             let mut actions = profile.actions_at(event, *while_starting);
@@ -128,13 +162,13 @@ impl WorkList {
                     let step = EventStep::new(event.clone(), Target::Leader, action);
                     let step =
                         EventStep { skipped, hits_all, while_starting: *while_starting, ..step };
-                    (name_of(&step), Some((witness.clone(), step)))
+                    (name_of(&step), Place::Event(witness.clone().into(), step.into()))
                 }));
             }
         }
-        let with_tries = |(name, at_event): (String, _)| {
+        let with_tries = |(name, place): (String, _)| {
             let tries = self.tries.get(&name).copied().unwrap_or_default();
-            (Point { name, at_event, is_repeated: tries.fired > 0 }, tries)
+            (Point { name, place, is_repeated: tries.fired > 0 }, tries)
         };
         points.into_iter().map(with_tries).collect()
     }
@@ -158,16 +192,18 @@ impl WorkList {
         points.sort_by_cached_key(|(point, tries)| {
             // Another shard may never see this event, so its points only come later.
             let is_foreign = u64::from(crc32fast::hash(point.name.as_bytes())) % of != part;
-            let cost = point.at_event.as_ref().map_or((false, 0, false), |(witness, step)| {
-                (witness.case().is_some(), step.skipped, !step.event.is_of_file())
-            });
+            let cost = match &point.place {
+                Place::Event(witness, step) => (witness.case().is_some(), step.skipped, !step.event.is_of_file()),
+                _ => (false, 0, false),
+            };
             (tries.fired, tries.fired_ever, is_foreign, cost, tries.missed, stream.draw())
         });
         let Some((first, _)) = points.first().cloned() else { return Vec::new() };
-        let fits = |point: &Point| match (first.witness(), point.witness()) {
+        let fits = |point: &Point| match (&first.place, &point.place) {
             _ if point.is_repeated != first.is_repeated => false,
-            (Some(first), Some(other)) => first.shares_case_with(other),
-            (first, other) => first.or(other).is_none(),
+            (Place::Event(first, _), Place::Event(other, _)) => first.shares_case_with(other),
+            (Place::Call(.., first), Place::Call(.., other)) => first == other,
+            places => matches!(places, (Place::Anywhere, Place::Anywhere)),
         };
         points.into_iter().map(|it| it.0).filter(fits).collect()
     }
@@ -186,8 +222,10 @@ impl WorkList {
         let alone = points.iter().map(|it| it.0.clone());
         let alone = alone.filter(|it| seen.tried.faults.contains_key(it));
         let at_events = seen.steps.iter().filter_map(|it| it.kind.event_step()).map(name_of);
+        let seen_calls = seen.calls.iter().flat_map(|it| &it.calls);
+        let at_calls = seen_calls.clone().flat_map(|call| call.faults.keys().map(|it| name_at_call(call, it)));
         let fired =
-            BTreeSet::from_iter(at_events.chain(alone).filter(|_| has_passed || seen.has_failed()));
+            BTreeSet::from_iter(at_events.chain(at_calls).chain(alone).filter(|_| has_passed || seen.has_failed()));
         for name in fired.iter().take(POINTS_MAX.saturating_sub(self.tries.len())) {
             let tries = self.tries.entry(name.clone()).or_default();
             *tries = Tries {
@@ -207,7 +245,15 @@ impl WorkList {
                 });
             }
         }
-        let known = self.witnesses.len();
+        let known = self.witnesses.len() + self.calls.len();
+        // The calls of a reconnection would not come again under load alone.
+        let is_of_load = |it: &&Call| is_repeatable && it.count > 3 * seen.steps.len() as u64;
+        let roster = LazyCell::new(|| seen.case.roster());
+        for call in seen_calls.filter(is_of_load) {
+            if calls::step_at(call, ConnectionEffect::DropReply, Replies::All, &roster).is_some() {
+                self.add_call(call, configuration);
+            }
+        }
         // The steps of a failing case would mostly find its bug again.
         for count in seen.events.events.iter().filter(|_| uses_events && is_repeatable) {
             let witness = Witness::new(count, seen, configuration);
@@ -217,9 +263,18 @@ impl WorkList {
             }
         }
         if is_discovery {
-            let is_fruitless = self.witnesses.len() == known;
+            let is_fruitless = self.witnesses.len() + self.calls.len() == known;
             self.fruitless_discoveries =
                 if is_fruitless { self.fruitless_discoveries + 1 } else { 0 };
+        }
+    }
+
+    fn add_call(&mut self, call: &Call, configuration: Option<Configuration>) {
+        let name = calls::describe(call);
+        if self.calls.len() < CALLS_MAX {
+            self.calls.entry(name).or_insert_with(|| (call.clone(), configuration));
+        } else {
+            self.is_truncated |= !self.calls.contains_key(&name);
         }
     }
 
@@ -259,6 +314,13 @@ impl WorkList {
                 self.add_witness(witness.clone(), || steps.cloned().unwrap_or_default());
             }
         }
+        // A call that no hunt could hit may be gone from the system.
+        for (name, (call, configuration)) in &stored.calls {
+            let mut tries = stored.tries.range(name.clone()..).take_while(|it| it.0.starts_with(name));
+            if !tries.any(|it| it.1.is_given_up()) {
+                self.add_call(call, *configuration);
+            }
+        }
         let room = (POINTS_MAX / 2).saturating_sub(self.tries.len());
         for (name, theirs) in stored.tries.iter().filter(|it| it.1.fired_ever > 0).take(room) {
             let ours = self.tries.entry(name.clone()).or_default();
@@ -276,6 +338,7 @@ impl WorkList {
             let ours = self.tries.entry(name).or_default();
             (ours.fired, ours.missed) = (ours.fired + theirs.fired, ours.missed + theirs.missed);
         }
+        self.calls.extend(other.calls);
         self.is_truncated |= other.is_truncated;
     }
 

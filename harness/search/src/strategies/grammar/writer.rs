@@ -43,7 +43,7 @@ pub(super) struct Writer<'a> {
     pub(super) coverage: &'a mut Coverage,
     pub(super) avoided: &'a [Cause],
     /// The case without its faults.
-    case: &'a TestCase,
+    pub(super) case: &'a TestCase,
     pub(super) roster: Roster,
     pub(super) actions: Actions,
     admission: FaultAdmission<'a>,
