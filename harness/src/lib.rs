@@ -98,7 +98,10 @@ pub fn main_with(own: &'static [Target]) -> ExitCode {
         && flag == targets::external::STDIO_NODE_FLAG
     {
         let error = targets::external::become_stdio_node(program, arguments);
-        return exit::conclude(Err(Failure::SetUp(format!("cannot start {}: {error}", program.display()))));
+        return exit::conclude(Err(Failure::SetUp(format!(
+            "cannot start {}: {error}",
+            program.display()
+        ))));
     }
     if words.len() == 2 && words[1] == targets::external::CLIENTS_FLAG {
         let served = targets::external::serve_clients().map_err(|error| error.to_string());

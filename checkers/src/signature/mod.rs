@@ -139,7 +139,9 @@ impl Signature {
             Anomaly::Crash => "Node crashes",
             Anomaly::Invariant => "Invariant violated",
             Anomaly::Isolation => "Isolation anomaly",
-            Anomaly::Stale if self.was_undone => return "Read of a write that a crash undid".to_owned(),
+            Anomaly::Stale if self.was_undone => {
+                return "Read of a write that a crash undid".to_owned();
+            }
             Anomaly::Stale if self.may_be_lost => "Lost write or stale read",
             Anomaly::Stale => "Stale read",
             Anomaly::Inconsistent => "Consistency violated",

@@ -16,7 +16,7 @@ fn signature(steps: &str) -> Signature {
     for step in ["write 1", "write 2"].into_iter().chain(steps.split("; ")) {
         match step.split_once(' ').unwrap() {
             ("write", value) => run.ok("n1", "write", 0, value, value),
-            ("attempt", value) => run.info("n1", "write", 0, value),
+            ("attempt", value) => run.time_out("n1", "write", 0, value),
             ("reject", value) => run.fail("n1", "write", 0, value),
             ("elect", node) => run.note(&Note::Leader { node: node.to_owned(), term: 2 }),
             (kind @ ("crash" | "pause"), node) => {

@@ -131,7 +131,8 @@ pub(super) fn stale_read(history: &History, ops: &[EvidenceOp]) -> Option<Signat
             window.contains(&last_read) && has_crash_within(history, last_read..stale.invoked)
         })
     };
-    let mut newer_writes = of_key().filter(|it| it.written.is_some() && it.written.map(Datum::Int) != stale.observed);
+    let mut newer_writes =
+        of_key().filter(|it| it.written.is_some() && it.written.map(Datum::Int) != stale.observed);
     let was_undone = !newer_writes.clone().any(is_missed)
         && newer_writes.any(|it| it.acknowledged.is_none() && is_evidence(it) && is_undone(it));
     Some(Signature {

@@ -12,7 +12,12 @@ impl TestCase {
         // Reads of the others consume data or depend on sessions, so they cannot be repeated.
         let is_readable = matches!(
             self.workload.interface,
-            Interface::Kv | Interface::Txn | Interface::Set | Interface::Counter | Interface::Bank | Interface::Log
+            Interface::Kv
+                | Interface::Txn
+                | Interface::Set
+                | Interface::Counter
+                | Interface::Bank
+                | Interface::Log
         );
         let reasons = [
             (!self.target.system.is_a_program(), "it needs a system file"),

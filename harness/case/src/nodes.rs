@@ -20,7 +20,9 @@ impl TestCase {
     pub fn roster(&self) -> Roster {
         let mut roster = roster(self.description().as_ref(), &self.spec);
         // Earlier simulations replay only if their calls are not observed.
-        roster.counts_calls = self.system.configuration.is_some() && self.is_service() && !self.predates_service_defaults();
+        roster.counts_calls = self.system.configuration.is_some()
+            && self.is_service()
+            && !self.predates_service_defaults();
         roster
     }
 

@@ -102,7 +102,9 @@ impl TestCase {
 
     /// Whether a lost reply can make a client or a node send its request again.
     pub fn may_repeat_calls(&self) -> bool {
-        self.is_service() || !self.retry_limits().is_empty() || self.client_nodes() < self.spec.nodes
+        self.is_service()
+            || !self.retry_limits().is_empty()
+            || self.client_nodes() < self.spec.nodes
     }
 
     /// What the crash check has to know of the nodes that rely on a supervisor, if there are any.

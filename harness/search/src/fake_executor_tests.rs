@@ -129,7 +129,10 @@ fn shrink(scenario: &str, needed: &[&str], one_in: u64) -> Recipe {
 }
 
 fn failing_run(scenario: &str) -> Observation {
-    observation(&CaseDraft::parse(["raft", "--scenario", scenario]).unwrap().resolve().unwrap(), true)
+    observation(
+        &CaseDraft::parse(["raft", "--scenario", scenario]).unwrap().resolve().unwrap(),
+        true,
+    )
 }
 
 fn shrink_run(original: Observation, fails: impl Fn(&str) -> bool + Sync) -> (Recipe, Rate) {
@@ -181,7 +184,8 @@ fn a_shrink_reduces_the_victims_and_the_strength() {
 fn a_smaller_scenario_that_failed_by_luck_is_given_up() {
     let is_lucky = AtomicBool::new(true);
     let fails = |steps: &str| {
-        steps.contains("kill n2") || steps.contains("pause n2") && is_lucky.swap(false, Ordering::Relaxed)
+        steps.contains("kill n2")
+            || steps.contains("pause n2") && is_lucky.swap(false, Ordering::Relaxed)
     };
     let (recipe, rate) = shrink_run(failing_run("kill n2"), fails);
     assert!(!is_lucky.into_inner());

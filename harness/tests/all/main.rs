@@ -51,9 +51,11 @@ mod slow {
     mod known_findings;
     mod kubernetes_mock;
     mod leader_faults;
+    mod libraries;
     mod logins;
     mod maelstrom;
     mod maelstrom_responses;
+    mod manual_hunts;
     mod membership;
     pub(crate) mod mutants;
     mod mysql_tls;

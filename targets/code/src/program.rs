@@ -41,7 +41,11 @@ impl Function {
         let head = name.split(['<', '(', '>']).next().unwrap_or_default();
         // In Rust's `<T as Trait>`, the first path decides. C++ may begin with a return type.
         let mut words = head.split(' ');
-        let path = if self.name.starts_with('<') { words.find(|it| it.contains("::")) } else { words.next_back() };
+        let path = if self.name.starts_with('<') {
+            words.find(|it| it.contains("::"))
+        } else {
+            words.next_back()
+        };
         ["_", "std::", "core::", "alloc::"].iter().any(|it| path.unwrap_or("_").starts_with(it))
     }
 }

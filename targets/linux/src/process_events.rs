@@ -50,7 +50,8 @@ impl ProcessEvents {
     /// Nothing if this process may not subscribe.
     pub(crate) fn open() -> Option<Self> {
         let reserved = RESERVED.lock().unwrap_or_else(PoisonError::into_inner).take();
-        let events = reserved.or_else(|| Self::subscribe().ok()).or_else(Self::subscribe_from_container)?;
+        let events =
+            reserved.or_else(|| Self::subscribe().ok()).or_else(Self::subscribe_from_container)?;
         // The second call needs no privilege, and the kernel limits it.
         let _ = setsockopt(&events.0, sockopt::RcvBufForce, &BUFFER_BYTES)
             .or_else(|_| setsockopt(&events.0, sockopt::RcvBuf, &BUFFER_BYTES));

@@ -1,8 +1,8 @@
 //! Which systems of a user can run in the simulator, and how their nodes start there.
 
 use super::SystemConfig;
-use super::start::STDIO_NODE_FLAG;
 use super::simulated_clients::{CLIENTS_FLAG, ClientSettings, SETTINGS_FILE, server_addresses};
+use super::start::STDIO_NODE_FLAG;
 use std::collections::BTreeMap;
 use std::error::Error;
 use std::io;
@@ -113,7 +113,8 @@ impl SystemConfig {
                 let roles = file.roles_on(node).map(|(_, role)| {
                     (file.start_of(role, is_upgraded, has_rejoined), role.user.as_deref())
                 });
-                let mut launch = self.launch(seat, &Vec::from_iter(roles), &base(me, lines.is_none()))?;
+                let mut launch =
+                    self.launch(seat, &Vec::from_iter(roles), &base(me, lines.is_none()))?;
                 if file.uses_stdio(&node.role) {
                     let wrapper = ["/proc/self/exe", STDIO_NODE_FLAG].map(String::from);
                     launch.processes[0].words.splice(..0, wrapper);

@@ -99,7 +99,8 @@ impl UserWorkload {
         if self.operations.values().all(|operation| operation.weight == Some(0)) {
             return Err("[workload] needs an operation with a weight above 0".into());
         }
-        let speaks_lines = driver.starts_processes() || driver.name() == targets_clients::drivers::STDIO;
+        let speaks_lines =
+            driver.starts_processes() || driver.name() == targets_clients::drivers::STDIO;
         if !speaks_lines && driver.name() != "http" {
             return Err("[workload] needs an http, program or stdio client".into());
         }
@@ -109,9 +110,7 @@ impl UserWorkload {
                 _ if name.is_empty() || !name.chars().all(is_plain) => {
                     Err("expected a name of letters, digits, '-' and '_'".into())
                 }
-                Some(_) if speaks_lines => {
-                    Err("send applies only to the http client".into())
-                }
+                Some(_) if speaks_lines => Err("send applies only to the http client".into()),
                 Some(request) => request.check(),
                 None if !operation.headers.is_empty() => Err("headers needs send".into()),
                 None if speaks_lines => Ok(()),

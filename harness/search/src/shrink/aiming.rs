@@ -19,7 +19,9 @@ impl Shrinker<'_> {
         let seen = &self.original.events;
         let hits = seen.hits.iter().filter(|it| it.has_failed == has_failed);
         let mut counts = Vec::from_iter(hits.filter_map(|hit| {
-            seen.events.iter().find(|it| it.event == hit.event && it.while_starting == hit.while_starting)
+            seen.events
+                .iter()
+                .find(|it| it.event == hit.event && it.while_starting == hit.while_starting)
         }));
         counts.shared_sort_by_key(|it| it.times);
         counts.truncate(AIMS_MAX);
@@ -28,9 +30,8 @@ impl Shrinker<'_> {
 
     /// Each has one error in place of the last fault that fails operations at random.
     pub(super) fn aimed_errors(&self, recipe: &Recipe) -> Vec<Recipe> {
-        let is_of_disk = |it: &TimedStep| {
-            registry::class_of(&it.fault) == registry::class_of(Verb::FAIL.on_one)
-        };
+        let is_of_disk =
+            |it: &TimedStep| registry::class_of(&it.fault) == registry::class_of(Verb::FAIL.on_one);
         let Some(position) = recipe.steps.iter().rposition(is_of_disk) else { return Vec::new() };
         let aim = |count: &EventCount| {
             let mut steps = recipe.steps.clone();
@@ -44,7 +45,9 @@ impl Shrinker<'_> {
             recipe.with_steps(&steps)
         };
         let variants = self.hit_operations(true).into_iter().map(aim);
-        variants.filter(|it| it.is_permitted() && it.faults() <= self.original.steps.len()).collect()
+        variants
+            .filter(|it| it.is_permitted() && it.faults() <= self.original.steps.len())
+            .collect()
     }
 
     /// A single crash is moved to the operations that crashes have followed, and before the most
@@ -76,13 +79,23 @@ impl Shrinker<'_> {
         let aims = hit.chain(events.iter().copied().take(AIMS_MAX)).map(|it| (it, 10));
         // During a long hold, background work may save what a short one would lose.
         let variants = aims.chain(events.first().map(|it| (*it, 100))).map(|(count, hold_ms)| {
-            recipe.with_steps(&[at_operation(step, count, (action.clone(), target.clone()), hold_ms)])
+            recipe.with_steps(&[at_operation(
+                step,
+                count,
+                (action.clone(), target.clone()),
+                hold_ms,
+            )])
         });
         variants.filter(Recipe::is_permitted).collect()
     }
 }
 
-fn at_operation(step: &TimedStep, count: &EventCount, (action, target): (Action, Target), hold_ms: u64) -> TimedStep {
+fn at_operation(
+    step: &TimedStep,
+    count: &EventCount,
+    (action, target): (Action, Target),
+    hold_ms: u64,
+) -> TimedStep {
     let fault = action.name().to_owned();
     let kind = StepKind::AtEvent(EventStep {
         hold_ms,

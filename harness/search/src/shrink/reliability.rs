@@ -2,8 +2,8 @@
 
 use super::search::{Failing, Mode, Shrinker};
 use crate::analysis::recipe::Recipe;
-use crate::space::admission::fits_on_disk;
 use crate::findings::rate::Rate;
+use crate::space::admission::fits_on_disk;
 
 /// A rate is measured in batches of so many runs.
 pub(super) const MEASURED_RUNS: usize = 10;
@@ -34,7 +34,8 @@ impl Shrinker<'_> {
     pub(super) fn return_to_reliable(&mut self) {
         let mut earlier = std::mem::take(&mut self.adopted);
         let best = (0..earlier.len()).max_by_key(|at| earlier[*at].1.percent());
-        let Some(best) = best.filter(|at| earlier[*at].1.percent() > 2 * self.rate.percent()) else {
+        let Some(best) = best.filter(|at| earlier[*at].1.percent() > 2 * self.rate.percent())
+        else {
             return;
         };
         let (smaller, (recipe, rate)) = (earlier.split_off(best + 1), &earlier[best]);
@@ -65,7 +66,8 @@ impl Shrinker<'_> {
             }
             let (rate, mut failures) = self.measure_batch(&recipe, 0, FIRST_RUNS);
             running_ms += (rate.runs - rate.failed) as u64 * recipe.main_ms;
-            running_ms += failures.iter().take(rate.failed).map(|(_, it)| it.1.main_ms).sum::<u64>();
+            running_ms +=
+                failures.iter().take(rate.failed).map(|(_, it)| it.1.main_ms).sum::<u64>();
             failed += rate.failed as u64;
             recipe.running_ms_per_failure = running_ms.checked_div(failed);
             if rate.percent() > self.rate.percent() {
@@ -117,7 +119,12 @@ impl Shrinker<'_> {
     }
 
     /// Runs that had no part in choosing the recipe. It has had so many of them before.
-    fn measure_batch(&mut self, recipe: &Recipe, earlier: usize, runs: usize) -> (Rate, Vec<(u64, Failing)>) {
+    fn measure_batch(
+        &mut self,
+        recipe: &Recipe,
+        earlier: usize,
+        runs: usize,
+    ) -> (Rate, Vec<(u64, Failing)>) {
         let mut recipes = vec![recipe.clone(); runs];
         // A changed program has other schedules, so verifying a fix needs the rate over seeds.
         for (other, offset) in recipes.iter_mut().zip(earlier as u64 + 1..) {
@@ -169,7 +176,9 @@ impl Shrinker<'_> {
     /// The same faults in forms that depend less on luck.
     pub(super) fn likelier_variants(&self, recipe: &Recipe) -> Vec<Recipe> {
         let at_once = Recipe { ends_at_once: true, ..recipe.clone() };
-        let mut variants = [self.aimed_errors(recipe), vec![at_once.clone()], self.aimed_crashes(&at_once)].concat();
+        let mut variants =
+            [self.aimed_errors(recipe), vec![at_once.clone()], self.aimed_crashes(&at_once)]
+                .concat();
         // Nodes that others use get no more load than was asked for.
         if !self.runner.has_shared_nodes() {
             if self.symptom.is_of_lost_writes() {

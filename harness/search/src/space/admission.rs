@@ -79,7 +79,8 @@ impl Admission {
         if let Some((bytes, (smallest, largest))) =
             free_bytes.zip(spec.value_size).filter(|_| self.pinned.value_size.is_none())
         {
-            let limit = bytes.checked_div(stored_values(spec)).unwrap_or(0).min(largest.into()) as u32;
+            let limit =
+                bytes.checked_div(stored_values(spec)).unwrap_or(0).min(largest.into()) as u32;
             spec.value_size = (limit >= smallest).then_some((smallest, limit));
         }
         draft.resolve()
@@ -109,5 +110,7 @@ fn stored_values(spec: &CaseSpec) -> u64 {
 
 pub(crate) fn fits_on_disk(spec: &CaseSpec, free_bytes: Option<u64>) -> bool {
     let sizes = free_bytes.zip(spec.value_size);
-    sizes.is_none_or(|(free, (_, largest))| stored_values(spec).saturating_mul(largest.into()) <= free)
+    sizes.is_none_or(|(free, (_, largest))| {
+        stored_values(spec).saturating_mul(largest.into()) <= free
+    })
 }

@@ -27,7 +27,12 @@ pub(crate) fn effects_on(call: &Call) -> impl Iterator<Item = ConnectionEffect> 
 }
 
 /// Nothing if the system file spares one of its ends.
-pub(crate) fn step_at(call: &Call, effect: ConnectionEffect, replies: Replies, roster: &Roster) -> Option<StepKind> {
+pub(crate) fn step_at(
+    call: &Call,
+    effect: ConnectionEffect,
+    replies: Replies,
+    roster: &Roster,
+) -> Option<StepKind> {
     let [callers, servers] = [&call.caller, &call.server].map(|role| {
         let nodes = (0..).map(NodeId).zip(&roster.labels);
         Vec::from_iter(nodes.filter(|(_, label)| label.role == *role).map(|(node, _)| node))
@@ -37,14 +42,13 @@ pub(crate) fn step_at(call: &Call, effect: ConnectionEffect, replies: Replies, r
         return None;
     }
     let mut fault = ConnectionFault::new(effect, replies);
-            fault.named = Some(call.name.clone());
-            let directed =
-                Directed { effect: Effect::Connections(fault), text: Wording::default() };
-            let step = StepKind::Inject {
-                action: Action::Directed(directed, Some(Target::Nodes(callers))),
-                target: Target::Nodes(servers),
-                length_ms: None,
-            };
+    fault.named = Some(call.name.clone());
+    let directed = Directed { effect: Effect::Connections(fault), text: Wording::default() };
+    let step = StepKind::Inject {
+        action: Action::Directed(directed, Some(Target::Nodes(callers))),
+        target: Target::Nodes(servers),
+        length_ms: None,
+    };
     // This also keeps a name with quotes or semicolons from becoming further steps.
     step.is_valid(roster).then_some(step)
 }

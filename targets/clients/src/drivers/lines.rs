@@ -63,7 +63,12 @@ impl Heard {
         self.said["id"].as_u64()
     }
 
-    pub(super) fn into_outcome(mut self, interface: Interface, op: &Op, encoding: &Encoding) -> Outcome {
+    pub(super) fn into_outcome(
+        mut self,
+        interface: Interface,
+        op: &Op,
+        encoding: &Encoding,
+    ) -> Outcome {
         if self.is_oversized {
             return oversized(interface, op, &self.line);
         }

@@ -393,7 +393,9 @@ impl SystemFile {
         Validation::new(self).check()?;
         let driver = self.driver()?;
         self.client.check_keys(driver)?;
-        if driver.name() == targets_clients::drivers::STDIO && (self.system.compose.is_some() || self.runs_already()) {
+        if driver.name() == targets_clients::drivers::STDIO
+            && (self.system.compose.is_some() || self.runs_already())
+        {
             return Err("[client] stdio needs nodes that Tribunal starts, with `start`".into());
         }
         driver.check(&self.system, &self.client)?;

@@ -96,7 +96,10 @@ impl<'a> Validation<'a> {
             Some(_) if workload.is_some() => "[effects] cannot be combined with [workload]",
             // Without any client, the file is for a test command.
             Some(_)
-                if !has_request && !client.has("program") && !client.has(targets_clients::drivers::STDIO) && self.file.require_client().is_ok() =>
+                if !has_request
+                    && !client.has("program")
+                    && !client.has(targets_clients::drivers::STDIO)
+                    && self.file.require_client().is_ok() =>
             {
                 "[effects] needs [client.submit], or a client program"
             }

@@ -280,7 +280,12 @@ impl<'a> Branch<'a> {
     }
 
     /// A log needs several polls. They are bounded, since a broken one may never end.
-    fn read_to_end(&mut self, driver: &mut dyn NodeDriver, mut read: Op, stop: &dyn Fn() -> bool) -> bool {
+    fn read_to_end(
+        &mut self,
+        driver: &mut dyn NodeDriver,
+        mut read: Op,
+        stop: &dyn Fn() -> bool,
+    ) -> bool {
         for _ in 0..=self.history().len() {
             if !self.until_success(driver, &mut std::iter::repeat(&read), stop) {
                 return false;

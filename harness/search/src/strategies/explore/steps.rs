@@ -1,9 +1,9 @@
 //! The steps of an exploration: each fault for each distinct call of the baseline. Pure.
 
+use crate::space::calls::{effects_on, step_at};
 use checkers_core::service::calls::{CLIENTS, Call, Calls};
 use nemesis::registry::{self, FaultSelection};
 use nemesis::scenario::Roster;
-use crate::space::calls::{effects_on, step_at};
 use serde::{Deserialize, Serialize};
 use targets_core::connections::Replies;
 
@@ -38,7 +38,9 @@ pub(super) fn of_call(call: &Call, roster: &Roster, faults: &FaultSelection) -> 
         let count =
             if effect.hits_requests() { call.distinct_requests } else { call.distinct_replies };
         for number in (1..).take(count) {
-            if let Some(step) = step_at(call, effect, Replies::Nth(number), roster) && step.equivalent_fault(roster).is_some_and(is_selected) {
+            if let Some(step) = step_at(call, effect, Replies::Nth(number), roster)
+                && step.equivalent_fault(roster).is_some_and(is_selected)
+            {
                 steps.push((number, step.print(roster)));
             }
         }

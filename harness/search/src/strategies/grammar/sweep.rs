@@ -8,10 +8,10 @@ use super::witness::{Provocation, Witness};
 use super::work_list::{Place, Point, WorkList};
 use super::writer::{Choice, STEPS_MAX, Writer};
 use crate::space::calls;
-use checkers_core::service::calls::Call;
-use targets_core::connections::{ConnectionEffect, Replies};
 use crate::space::fault_admission::intercepts;
+use checkers_core::service::calls::Call;
 use nemesis::scenario::step::{Action, EventStep, StepKind, Target};
+use targets_core::connections::{ConnectionEffect, Replies};
 
 /// A case with more faults is slow to minimize.
 const POINTS_MAX: usize = 12;
@@ -101,7 +101,12 @@ impl Writer<'_> {
         })
     }
 
-    fn append_at_call(&mut self, call: &Call, effect: ConnectionEffect, is_repeated: bool) -> Option<()> {
+    fn append_at_call(
+        &mut self,
+        call: &Call,
+        effect: ConnectionEffect,
+        is_repeated: bool,
+    ) -> Option<()> {
         // Statements of one name may play different parts in a request.
         let count = if is_repeated { self.picker.stream.spread(1, 32) as u32 } else { 4 };
         let mut step = calls::step_at(call, effect, Replies::First(count), &self.roster)?;

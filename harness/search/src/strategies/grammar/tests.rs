@@ -246,9 +246,14 @@ fn every_point_is_tried_under_its_own_configuration_or_is_listed_as_unreachable(
 fn each_kind_of_call_is_a_point_until_a_fault_has_hit_it() {
     let roles = "[roles.api]\n[roles.db]\nclients = false\nport = 5432\n";
     let (grammar, mut knowledge) = calibrated_with(roles, "--faults lost-replies");
-    let mut seen = Observation::without_history(grammar.base.clone().resolve().unwrap(), CaseOutcome::Valid);
+    let mut seen =
+        Observation::without_history(grammar.base.clone().resolve().unwrap(), CaseOutcome::Valid);
     let call = |name: &str, faults| json!({"caller": "api", "server": "db", "name": name, "count": 9, "faults": faults});
-    let calls = [call("COMMIT", json!({})), call("SELECT", json!({"lost-replies": 1})), call("a\"; wipe db", json!({}))];
+    let calls = [
+        call("COMMIT", json!({})),
+        call("SELECT", json!({"lost-replies": 1})),
+        call("a\"; wipe db", json!({})),
+    ];
     seen.calls = serde_json::from_value(json!({"calls": calls})).unwrap();
     grammar.observe(&seen, &mut knowledge);
     let profile = knowledge.profile.clone().unwrap();

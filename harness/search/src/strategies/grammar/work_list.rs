@@ -7,17 +7,17 @@ use super::witness::{Configuration, Witness};
 use crate::analysis::observation::Observation;
 use crate::analysis::symptom::Cause;
 use crate::space::calls;
-use checkers_core::service::calls::Call;
-use nemesis::registry::name_of_connection_fault;
-use targets_core::connections::{ConnectionEffect, Replies};
 use crate::space::coverage::action_label;
 use crate::space::profile::Profile;
+use checkers_core::service::calls::Call;
 use harness_config::shard::Shard;
 use harness_run::executor::outcome::CaseOutcome;
+use nemesis::registry::name_of_connection_fault;
 use nemesis::scenario::step::{Action, EventStep, Target};
 use serde::{Deserialize, Serialize};
 use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet};
+use targets_core::connections::{ConnectionEffect, Replies};
 use targets_core::seed::Stream;
 
 /// These bound the list, whatever a system logs and however it names its files.
@@ -142,10 +142,14 @@ impl WorkList {
         let mut points = Vec::from_iter(faults.map(|name| (name.clone(), Place::Anywhere)));
         for (call, configuration) in self.calls.values() {
             // Of the two error responses, the one after which the request has taken effect stays.
-            let effects = BTreeMap::from_iter(calls::effects_on(call).map(|it| (name_of_connection_fault(it), it)));
-            points.extend(effects.into_iter().filter(|it| profile.allows(it.0)).map(|(fault, effect)| {
-                (name_at_call(call, fault), Place::Call(call.clone(), effect, *configuration))
-            }));
+            let effects = BTreeMap::from_iter(
+                calls::effects_on(call).map(|it| (name_of_connection_fault(it), it)),
+            );
+            points.extend(effects.into_iter().filter(|it| profile.allows(it.0)).map(
+                |(fault, effect)| {
+                    (name_at_call(call, fault), Place::Call(call.clone(), effect, *configuration))
+                },
+            ));
         }
         for witness in self.witnesses.values() {
             let Witness { event, while_starting, repetitions, .. } = witness;
@@ -193,7 +197,9 @@ impl WorkList {
             // Another shard may never see this event, so its points only come later.
             let is_foreign = u64::from(crc32fast::hash(point.name.as_bytes())) % of != part;
             let cost = match &point.place {
-                Place::Event(witness, step) => (witness.case().is_some(), step.skipped, !step.event.is_of_file()),
+                Place::Event(witness, step) => {
+                    (witness.case().is_some(), step.skipped, !step.event.is_of_file())
+                }
                 _ => (false, 0, false),
             };
             (tries.fired, tries.fired_ever, is_foreign, cost, tries.missed, stream.draw())
@@ -223,9 +229,11 @@ impl WorkList {
         let alone = alone.filter(|it| seen.tried.faults.contains_key(it));
         let at_events = seen.steps.iter().filter_map(|it| it.kind.event_step()).map(name_of);
         let seen_calls = seen.calls.iter().flat_map(|it| &it.calls);
-        let at_calls = seen_calls.clone().flat_map(|call| call.faults.keys().map(|it| name_at_call(call, it)));
-        let fired =
-            BTreeSet::from_iter(at_events.chain(at_calls).chain(alone).filter(|_| has_passed || seen.has_failed()));
+        let at_calls =
+            seen_calls.clone().flat_map(|call| call.faults.keys().map(|it| name_at_call(call, it)));
+        let fired = BTreeSet::from_iter(
+            at_events.chain(at_calls).chain(alone).filter(|_| has_passed || seen.has_failed()),
+        );
         for name in fired.iter().take(POINTS_MAX.saturating_sub(self.tries.len())) {
             let tries = self.tries.entry(name.clone()).or_default();
             *tries = Tries {
@@ -316,7 +324,8 @@ impl WorkList {
         }
         // A call that no hunt could hit may be gone from the system.
         for (name, (call, configuration)) in &stored.calls {
-            let mut tries = stored.tries.range(name.clone()..).take_while(|it| it.0.starts_with(name));
+            let mut tries =
+                stored.tries.range(name.clone()..).take_while(|it| it.0.starts_with(name));
             if !tries.any(|it| it.1.is_given_up()) {
                 self.add_call(call, *configuration);
             }

@@ -103,7 +103,11 @@ struct StdioClient {
 }
 
 impl StdioClient {
-    async fn take_connection(&mut self, node: usize, deadline: Instant) -> Result<Wire, &'static str> {
+    async fn take_connection(
+        &mut self,
+        node: usize,
+        deadline: Instant,
+    ) -> Result<Wire, &'static str> {
         if let Some(kept) = self.connections[node].take().take_if(is_quiet) {
             return Ok(kept);
         }
@@ -133,7 +137,10 @@ impl Client for StdioClient {
         };
         if let Some(tap) = &self.tap {
             let sent = request_line(response.id(), op, &self.encoding);
-            tap.note(String::from_utf8_lossy(sent.trim_ascii_end()).into_owned(), response.line.clone());
+            tap.note(
+                String::from_utf8_lossy(sent.trim_ascii_end()).into_owned(),
+                response.line.clone(),
+            );
         }
         self.connections[node] = Some(connection);
         response.into_outcome(self.interface, op, &self.encoding)

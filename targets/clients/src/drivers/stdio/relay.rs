@@ -42,7 +42,12 @@ pub fn start_relay(command: &mut Command, address: IpAddr) -> io::Result<()> {
     Ok(())
 }
 
-fn run(address: IpAddr, node_input: PipeReader, input: PipeWriter, output: PipeReader) -> io::Result<()> {
+fn run(
+    address: IpAddr,
+    node_input: PipeReader,
+    input: PipeWriter,
+    output: PipeReader,
+) -> io::Result<()> {
     // A node that shuts down gracefully still has responses to send.
     SigSet::from(Signal::SIGTERM).thread_block()?;
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
@@ -81,7 +86,11 @@ struct Relay {
 }
 
 impl Relay {
-    async fn accept_clients(self: &Rc<Self>, listener: TcpListener, mut input: pipe::Sender) -> io::Result<()> {
+    async fn accept_clients(
+        self: &Rc<Self>,
+        listener: TcpListener,
+        mut input: pipe::Sender,
+    ) -> io::Result<()> {
         // One task writes, so that a client that gives up cannot leave half a line.
         let (requests, mut queue) = mpsc::channel::<Vec<u8>>(1);
         spawn_local(async move {
@@ -91,7 +100,9 @@ impl Relay {
         });
         loop {
             match listener.accept().await {
-                Ok((stream, _)) => drop(spawn_local(Rc::clone(self).serve_client(stream, requests.clone()))),
+                Ok((stream, _)) => {
+                    drop(spawn_local(Rc::clone(self).serve_client(stream, requests.clone())))
+                }
                 // A lack of descriptors passes, and must not end the node's input.
                 Err(_) => tokio::time::sleep(READINESS_INTERVAL).await,
             }
@@ -99,7 +110,11 @@ impl Relay {
     }
 
     /// Returns when the connection ends.
-    async fn serve_client(self: Rc<Self>, stream: TcpStream, requests: mpsc::Sender<Vec<u8>>) -> Option<()> {
+    async fn serve_client(
+        self: Rc<Self>,
+        stream: TcpStream,
+        requests: mpsc::Sender<Vec<u8>>,
+    ) -> Option<()> {
         let _ = stream.set_nodelay(true);
         let mut stream = BufReader::new(stream);
         loop {
@@ -128,7 +143,8 @@ impl Relay {
         let mut output = BufReader::new(output);
         while let Some(line) = read_line(&mut output).await {
             let response = Heard::parse(&line).filter(|it| it.said["type"].is_string());
-            match response.and_then(|it| it.id()).filter(|id| (1..=self.last_id.get()).contains(id)) {
+            match response.and_then(|it| it.id()).filter(|id| (1..=self.last_id.get()).contains(id))
+            {
                 Some(id) => drop(self.waiting.borrow_mut().remove(&id).map(|it| it.send(line))),
                 None => drop(io::stderr().write_all(&line)),
             }

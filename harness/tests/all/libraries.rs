@@ -1,0 +1,57 @@
+//! Nodes that read their requests from standard input.
+
+#![allow(clippy::unwrap_used, reason = "helpers of tests may panic as tests do")]
+
+use super::tutorial::code_lines;
+use crate::support::machine::{require_fuse, require_python_servers};
+use crate::support::{tribunal, words};
+use std::fs;
+use tempfile::TempDir;
+
+const LOAD: &str = "--rate=40 --clients=3 --keys=20 --settle=0s --op-timeout=20s";
+
+/// The example of the manual, with a change to its node; nothing if it cannot run here.
+pub(super) fn example(change: impl FnOnce(String) -> String) -> Option<TempDir> {
+    (require_python_servers() && require_fuse()).then_some(())?;
+    let mut sections = include_str!("../../../docs/reference/clients.md").split("\n## ");
+    let section = sections.find(|it| it.starts_with("Libraries")).unwrap();
+    let [system, node] = ["toml", "python"].map(|it| code_lines(section, it).join("\n"));
+    let directory = tempfile::tempdir().unwrap();
+    fs::write(directory.path().join("tribunal.toml"), system).unwrap();
+    fs::write(directory.path().join("node.py"), change(node)).unwrap();
+    Some(directory)
+}
+
+#[test]
+fn a_node_on_standard_input_has_the_faults_and_the_verdicts_of_a_server() {
+    let crash = "request['id'] < 20 or __import__('os').abort(); row =";
+    for (old, new, expected, phrase) in [
+        ("row =", "print('{\"id\": 1}', 'a log line', sep='\\n'); row =", 0, "VALID"),
+        ("= extra", "= off", 1, "lost"),
+        ("row =", crash, 1, "signal 6"),
+    ] {
+        let Some(directory) = example(|node| node.replace(old, new)) else { return };
+        for on in ["--on=local", "--on=sim"] {
+            let steps =
+                "--scenario=wait 2s; kill n1; heal; wait 1s; power-off n1; heal; wait 1s; end";
+            let (code, text) =
+                tribunal(directory.path(), &[vec!["run", on, steps], words(LOAD)].concat());
+            assert!(code == expected && text.contains(phrase), "{new} {on}: {text}");
+        }
+    }
+}
+
+#[test]
+fn the_crash_states_of_a_log_are_read_to_its_end() {
+    for (mode, expected) in [("extra", 0), ("off", 1)] {
+        let node = include_str!("../own/log_node.py").replace("extra", mode);
+        let Some(directory) = example(|_| node) else { return };
+        let file = directory.path().join("tribunal.toml");
+        let system = fs::read_to_string(&file).unwrap().replace("nodes", "serves = 'log'\nnodes");
+        fs::write(&file, system + "\nfunctions = ['append', 'poll']").unwrap();
+        let flags = LOAD.replace("keys=20", "keys=1");
+        let command = format!("run --time=1s --crash-states=30 --check=first-start=false {flags}");
+        let (code, text) = tribunal(directory.path(), &words(&command));
+        assert_eq!(code, expected, "{mode}: {text}");
+    }
+}
