@@ -81,7 +81,7 @@ impl Writer<'_> {
 
     fn append_point(&mut self, point: &Point) -> Option<()> {
         match &point.place {
-            Place::Anywhere => self.append_alone(action_of(&point.name, &self.roster)?),
+            Place::Anywhere => self.append_alone(&action_of(&point.name, &self.roster)?),
             Place::Call(call, effect, _) => self.append_at_call(call, *effect, point.is_repeated),
             Place::Event(witness, step) => {
                 let step = self.with_timing((**step).clone(), witness, point.is_repeated);
@@ -90,7 +90,7 @@ impl Writer<'_> {
         }
     }
 
-    fn append_alone(&mut self, action: Action) -> Option<()> {
+    fn append_alone(&mut self, action: &Action) -> Option<()> {
         let (effect, victim, length) = match action.is(intercepts) {
             true => (Effect::Interception, Victim::All, Span::Seconds),
             false => (Effect::Named, Victim::Leader, Span::Failover),

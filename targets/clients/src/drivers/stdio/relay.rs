@@ -101,7 +101,7 @@ impl Relay {
         loop {
             match listener.accept().await {
                 Ok((stream, _)) => {
-                    drop(spawn_local(Rc::clone(self).serve_client(stream, requests.clone())))
+                    spawn_local(Rc::clone(self).serve_client(stream, requests.clone()));
                 }
                 // A lack of descriptors passes, and must not end the node's input.
                 Err(_) => tokio::time::sleep(READINESS_INTERVAL).await,
