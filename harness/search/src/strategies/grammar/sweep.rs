@@ -5,7 +5,7 @@ use super::actions::{action_of, torn_crash};
 use super::dimensions::{Aftermath, Effect, Ending, Span, Trigger, Victim};
 use super::rows::at_once;
 use super::witness::{Provocation, Witness};
-use super::work_list::{Place, Point, WorkList};
+use super::work_list::{BRIEF_ERROR_MS, Place, Point, WorkList, is_brief_error};
 use super::writer::{Choice, STEPS_MAX, Writer};
 use crate::space::calls;
 use crate::space::fault_admission::intercepts;
@@ -37,13 +37,18 @@ impl Writer<'_> {
         length_ms: u64,
     ) -> Option<Vec<&'p Point>> {
         let provocation = points.first()?.witness().map(|it| &it.provocation);
-        let (size, rounds) = match provocation {
-            Some(Provocation::Restart) => (POINTS_PER_RESTART, POINTS_MAX / POINTS_PER_RESTART),
-            Some(Provocation::Steps { .. }) => (POINTS_PER_SCENARIO, 1),
+        let (size, points_max) = match provocation {
+            Some(Provocation::Restart) => (POINTS_PER_RESTART, POINTS_MAX),
+            Some(Provocation::Steps { .. }) => (POINTS_PER_SCENARIO, POINTS_PER_SCENARIO),
             _ => (1, POINTS_MAX),
         };
+        // Another fault in the same start would cut the handling of an error short.
+        let may_share_round = |one: &Point, next: &Point| {
+            provocation != Some(&Provocation::Restart) || !one.is_error() && !next.is_error()
+        };
+        let groups = points[..points_max.min(points.len())].chunk_by(may_share_round);
         let mut written = Vec::new();
-        for round in points.chunks(size).take(rounds) {
+        for round in groups.flat_map(|it| it.chunks(size)) {
             let before = written.len();
             for point in round {
                 match self.append_point(point) {
@@ -55,8 +60,12 @@ impl Writer<'_> {
             match provocation {
                 _ if written.len() == before => continue,
                 Some(Provocation::Restart) => {
-                    self.wait(self.longest_ms.min(500));
+                    self.wait(self.longest_ms.min(if before == 0 { 500 } else { 100 }));
                     self.fill_slots(&[at_once(&[Effect::Crash], &[Victim::Any], &[Span::Instant])]);
+                    // A heal would restart the node right after its error.
+                    if round[0].is_error() {
+                        self.wait((2 * self.startup_error_ms()).min(self.longest_ms));
+                    }
                 }
                 Some(Provocation::Steps { case, .. }) => {
                     self.replay(list.scenarios.get(case).map_or(&[], Vec::as_slice), true);
@@ -140,6 +149,11 @@ impl Writer<'_> {
         Some(())
     }
 
+    /// A node that ignores an error needs so long to finish its start, and to serve some requests.
+    fn startup_error_ms(&self) -> u64 {
+        self.profile.startup_ms + 200
+    }
+
     fn with_timing(
         &mut self,
         mut step: EventStep,
@@ -149,13 +163,13 @@ impl Writer<'_> {
         let is_hold = step.action == Action::Hold;
         step.hold_ms = self.draw_ms(if is_hold { Span::Failover } else { Span::Brief }).max(5);
         let length_ms = match &step.action {
+            _ if is_brief_error(&step) => self.picker.stream.spread(10, BRIEF_ERROR_MS),
+            Action::FailOperation if step.while_starting => self.startup_error_ms(),
             Action::FailOperation if is_repeated => {
-                self.picker.stream.spread(20, 4 * ERROR_HANDLING_MS)
+                self.picker.stream.spread(2 * BRIEF_ERROR_MS, 4 * ERROR_HANDLING_MS)
             }
             // Some handlers wait for a timeout, which is too long to allow for at every point.
-            Action::FailOperation if !step.while_starting && self.picker.one_in(3) => {
-                3 * ERROR_HANDLING_MS
-            }
+            Action::FailOperation if self.picker.one_in(3) => 3 * ERROR_HANDLING_MS,
             Action::FailOperation => ERROR_HANDLING_MS,
             action if action.stops_node() && (self.profile.victims == 1 || step.while_starting) => {
                 20
@@ -205,6 +219,7 @@ impl Writer<'_> {
                 _ => continue,
             };
             if let Some(step) = variants.into_iter().find(|it| self.admit(it).is_some()) {
+                step.event_step().into_iter().for_each(|it| self.coverage.count_armed(it));
                 self.wait(0);
                 self.append_fault(step);
             }

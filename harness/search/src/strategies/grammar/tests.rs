@@ -220,10 +220,10 @@ fn every_point_is_tried_under_its_own_configuration_or_is_listed_as_unreachable(
         }
         let profile = knowledge.profile.as_ref().unwrap();
         let progress = knowledge.work_list.progress(profile).unwrap();
-        // Three events have three actions at each of two occurrences.
+        // Three events have four points at each of two occurrences.
         assert_eq!(
             (progress.total, progress.tried),
-            (18 + profile.faults.len(), progress.total - 6),
+            (24 + profile.faults.len(), progress.total - 8),
             "{progress:?}"
         );
         assert!(
@@ -266,6 +266,19 @@ fn each_kind_of_call_is_a_point_until_a_fault_has_hit_it() {
     list.observe(&seen, true);
     assert!(list.progress(&profile).is_some_and(|it| it.is_truncated && it.total == 201));
     assert!(faults_of(&cases((grammar, knowledge), &[])).concat().contains("COMMIT"));
+}
+
+#[test]
+fn a_node_gets_time_to_finish_its_start_after_an_error() {
+    let (grammar, mut knowledge) = calibrated("--nodes 1");
+    let mut seen =
+        Observation::without_history(grammar.base.clone().resolve().unwrap(), CaseOutcome::Valid);
+    seen.events.events.push(sync_of("manifest"));
+    seen.events.events[0].while_starting = true;
+    grammar.observe(&seen, &mut knowledge);
+    let steps = r"manifest while starting[^;]+fail for 0.3s; wait [^;]+; [^;]+; wait 0.6s; heal";
+    let text = faults_of(&cases((grammar, knowledge), &[])).join("\n");
+    assert!(regex::Regex::new(steps).unwrap().is_match(&text), "{text}");
 }
 
 #[test]

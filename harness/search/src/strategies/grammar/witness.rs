@@ -50,6 +50,9 @@ pub(super) struct Witness {
     pub(super) provocation: Provocation,
     /// How often a node has the event in a row, as with the writes of one compaction.
     pub(super) repetitions: u64,
+    /// Whether its run had one node, and a moderate load that seldom overwrites what was lost.
+    #[serde(default)]
+    pub(super) keeps_writes: bool,
     /// The kinds of event in its run.
     kinds: usize,
     /// Whether the last case that used it lacked the event.
@@ -82,6 +85,9 @@ impl Witness {
         let nodes = if while_starting { 1 } else { seen.case.spec.nodes.into() };
         Some(Self {
             repetitions: if event.is_of_file() { times / (bursts * nodes).max(1) } else { 1 },
+            keeps_writes: seen.case.spec.nodes == 1
+                && configuration
+                    .is_some_and(|it| it.data == Data::Growing && it.load != Load::Heavy),
             kinds: seen.events.events.len(),
             is_stale: false,
             event,
@@ -93,7 +99,7 @@ impl Witness {
 
     /// The best is the least. Among equally cheap ones, a richer run has more state to damage.
     pub(super) fn rank(&self) -> impl Ord {
-        (self.is_stale, &self.provocation, Reverse(self.kinds))
+        (self.is_stale, &self.provocation, !self.keeps_writes, Reverse(self.kinds))
     }
 
     pub(super) fn interval_ms(&self) -> Option<u64> {

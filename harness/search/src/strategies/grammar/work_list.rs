@@ -18,6 +18,7 @@ use serde::{Deserialize, Serialize};
 use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet};
 use targets_core::connections::{ConnectionEffect, Replies};
+use targets_core::events::{Event, FileOperation};
 use targets_core::seed::Stream;
 
 /// These bound the list, whatever a system logs and however it names its files.
@@ -31,6 +32,10 @@ const MISSES_MAX: u32 = 3;
 
 /// The occurrences of an event that are points, by how many pass first.
 const OCCURRENCES: [u32; 3] = [0, 1, 4];
+
+/// An error has two points. Later writes may repair what it has damaged, so one of them restarts the
+/// node within this time. The other leaves time for delayed error handling.
+pub(super) const BRIEF_ERROR_MS: u64 = 60;
 
 /// No stored interval or length may exceed an hour.
 const INTERVAL_MS_MAX: u64 = 3_600_000;
@@ -100,6 +105,10 @@ impl Point {
         Some(witness)
     }
 
+    pub(super) fn is_error(&self) -> bool {
+        matches!(&self.place, Place::Event(_, step) if step.action == Action::FailOperation)
+    }
+
     fn cause(&self) -> Cause {
         match &self.place {
             Place::Anywhere => Cause::new(&self.name, false),
@@ -122,13 +131,26 @@ pub(crate) struct Progress {
     pub(crate) is_truncated: bool,
 }
 
+pub(super) fn is_brief_error(step: &EventStep) -> bool {
+    is_storage_error(step)
+        && !step.while_starting
+        && step.length_ms.is_some_and(|ms| ms <= BRIEF_ERROR_MS)
+}
+
+/// Whether it fails an operation that changes stored data.
+fn is_storage_error(step: &EventStep) -> bool {
+    step.action == Action::FailOperation
+        && matches!(&step.event, Event::File { operation, .. } if FileOperation::ALL.contains(operation))
+}
+
 fn name_of(step: &EventStep) -> String {
     let occurrence = (step.skipped > 0).then(|| format!(" (occurrence {})", step.skipped + 1));
     format!(
-        "{}{}: {}",
+        "{}{}: {}{}",
         step.event.in_step(step.while_starting),
         occurrence.unwrap_or_default(),
-        action_label(&step.action, step.hits_all)
+        action_label(&step.action, step.hits_all),
+        if is_brief_error(step) { ", then restart at once" } else { "" }
     )
 }
 
@@ -155,19 +177,25 @@ impl WorkList {
             let Witness { event, while_starting, repetitions, .. } = witness;
             let mut actions = profile.actions_at(event, *while_starting);
             // A line is seen too late for its actions to hit different windows.
-            if let targets_core::events::Event::Log { .. } = event {
+            if let Event::Log { .. } = event {
                 actions.sort_by_key(|it| it.0 != Action::PowerOff(None));
                 actions.truncate(1);
             }
             let occurrences =
                 OCCURRENCES.iter().filter(|it| u64::from(**it) < *repetitions.max(&1));
             for &skipped in occurrences {
-                points.extend(actions.iter().cloned().map(|(action, hits_all)| {
+                for (action, hits_all) in actions.iter().cloned() {
                     let step = EventStep::new(event.clone(), Target::Leader, action);
                     let step =
                         EventStep { skipped, hits_all, while_starting: *while_starting, ..step };
-                    (name_of(&step), Place::Event(witness.clone().into(), step.into()))
-                }));
+                    let brief = EventStep { length_ms: Some(BRIEF_ERROR_MS), ..step.clone() };
+                    let steps = Some(brief).filter(is_brief_error).into_iter().chain([step]);
+                    points.extend(
+                        steps.map(|it| {
+                            (name_of(&it), Place::Event(witness.clone().into(), it.into()))
+                        }),
+                    );
+                }
             }
         }
         let with_tries = |(name, place): (String, _)| {
@@ -198,9 +226,16 @@ impl WorkList {
             let is_foreign = u64::from(crc32fast::hash(point.name.as_bytes())) % of != part;
             let cost = match &point.place {
                 Place::Event(witness, step) => {
-                    (witness.case().is_some(), step.skipped, !step.event.is_of_file())
+                    // Crash states cover the crashes of a single node, so its errors come first,
+                    // as soon as they have data that shows a loss.
+                    let turn = match is_storage_error(step) && profile.victims == 1 {
+                        true if !witness.keeps_writes && self.is_discovering() => 3,
+                        true => u8::from(!is_brief_error(step) && !step.while_starting),
+                        false => 2,
+                    };
+                    (witness.case().is_some(), step.skipped, !step.event.is_of_file(), turn)
                 }
-                _ => (false, 0, false),
+                _ => (false, 0, false, 2),
             };
             (tries.fired, tries.fired_ever, is_foreign, cost, tries.missed, stream.draw())
         });
