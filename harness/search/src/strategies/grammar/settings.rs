@@ -46,7 +46,8 @@ impl Grammar {
             let largest = profile
                 .value_bytes_max
                 .filter(|_| extreme.has_large_values() && case.supports_value_size());
-            shaped.spec.value_size = largest.map(|bytes| (bytes / 16, bytes));
+            // A size follows from its value, and short-lived keys have only a few values.
+            shaped.spec.value_size = largest.map(|bytes| (bytes / 4, bytes));
             shaped.spec.rate = Some(self.scaled(if load == Load::Heavy { 1000 } else { 200 }));
         }
         // A workload may need more keys or other operations.
