@@ -88,6 +88,10 @@ fn the_cluster_of_the_readme_passes() {
 fn the_database_of_the_quickstart_passes() {
     if require_redis() {
         let system = code_lines(include_str!("../../../docs/start/database.md"), "toml").join("\n");
-        expect_valid_hunt(directory_with(&[("tribunal.toml", &system)]).path(), "");
+        // See docs/evidence/findings.md for its bugs under these faults.
+        expect_valid_hunt(
+            directory_with(&[("tribunal.toml", &system)]).path(),
+            "--faults default,-power,-disk",
+        );
     }
 }
