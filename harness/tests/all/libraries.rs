@@ -8,7 +8,8 @@ use crate::support::{tribunal, words};
 use std::fs;
 use tempfile::TempDir;
 
-const LOAD: &str = "--rate=40 --clients=3 --keys=20 --settle=0s --op-timeout=20s";
+const LOAD: &str =
+    "--rate=40 --clients=3 --keys=20 --settle=0s --op-timeout=20s --check=converge-within=2s";
 
 /// The example of the manual, with a change to its node; nothing if it cannot run here.
 pub(super) fn example(change: impl FnOnce(String) -> String) -> Option<TempDir> {

@@ -60,7 +60,8 @@ fn service_of_the_guide() -> Option<TempDir> {
 fn a_power_failure_spares_the_setup_of_a_service_without_effects() {
     let Some(directory) = service_of_the_guide() else { return };
     let steps = "--scenario=wait 3s; power-off db; heal; wait 3s; end";
-    let (code, text) = tribunal(directory.path(), &["run", steps]);
+    // On a busy machine, the recovery of PostgreSQL takes most of so short a run.
+    let (code, text) = tribunal(directory.path(), &["run", steps, "--check=progress=false"]);
     assert_eq!(code, 0, "{text}");
 }
 

@@ -127,7 +127,7 @@ fn mistakes_are_reported_from_the_table() {
     for (client, message) in [
         (
             "",
-            "needs one of: commands, etcd, http, mysql, postgres, program, redis, s3, zookeeper, toy",
+            "needs one of: commands, etcd, http, mysql, postgres, program, redis, s3, stdio, zookeeper, toy",
         ),
         ("toy = '{ip}'\nredis = 'redis://{ip}'", "has redis and toy"),
         ("redis = 'redis://{ip}'\npassword = 'x'", "password is for toy"),

@@ -19,7 +19,7 @@ fn exactly_one_driver_has_to_be_selected() {
     // Only `exec` accepts a file without a client.
     config(&json!({})).check().unwrap();
     let message = refusal(&json!({"timeout": "1s"})).to_string();
-    let names = "commands, etcd, http, mysql, postgres, program, redis, s3, zookeeper;";
+    let names = "commands, etcd, http, mysql, postgres, program, redis, s3, stdio, zookeeper;";
     assert!(message.starts_with(&format!("[client] needs one of: {names}")), "{message}");
     let both = refusal(&json!({"etcd": "http://{ip}", "redis": "redis://{ip}"}));
     assert!(matches!(both, ConfigError::SeveralClients { names } if names == ["etcd", "redis"]));

@@ -81,14 +81,22 @@ fn calibrated_with(table: &str, flags: &str) -> (Grammar, Knowledge) {
     (grammar, knowledge)
 }
 
-fn cases((grammar, mut knowledge): (Grammar, Knowledge), known: &[Cause]) -> Vec<TestCase> {
+fn cases(hunt: (Grammar, Knowledge), known: &[Cause]) -> Vec<TestCase> {
+    first_cases(200, hunt, known)
+}
+
+fn first_cases(
+    count: u64,
+    (grammar, mut knowledge): (Grammar, Knowledge),
+    known: &[Cause],
+) -> Vec<TestCase> {
     let propose = |seed| {
         let proposal = grammar.propose(Seed(seed), &mut knowledge, known).unwrap();
         let seen = play(proposal);
         knowledge.work_list.observe(&seen, true);
         seen.case.clone()
     };
-    (0..200).map(propose).collect()
+    (0..count).map(propose).collect()
 }
 
 fn faults_of(cases: &[TestCase]) -> Vec<String> {
@@ -150,7 +158,7 @@ fn every_allowed_pair_of_values_of_two_dimensions_is_drawn() {
 
 #[test]
 fn a_default_hunt_draws_each_form_of_step_and_its_text_parses_back() {
-    let cases = cases(calibrated(""), &[]);
+    let cases = first_cases(500, calibrated(""), &[]);
     for case in cases.iter().filter(|it| it.spec.scenario.is_some()) {
         let steps = case.scenarios().into_iter().flat_map(Scenario::into_steps);
         let roster = case.roster();
@@ -265,7 +273,7 @@ fn each_kind_of_call_is_a_point_until_a_fault_has_hit_it() {
     let mut list = knowledge.work_list.clone();
     list.observe(&seen, true);
     assert!(list.progress(&profile).is_some_and(|it| it.is_truncated && it.total == 201));
-    assert!(faults_of(&cases((grammar, knowledge), &[])).concat().contains("COMMIT"));
+    assert!(faults_of(&first_cases(30, (grammar, knowledge), &[])).concat().contains("COMMIT"));
 }
 
 #[test]
@@ -277,7 +285,7 @@ fn a_node_gets_time_to_finish_its_start_after_an_error() {
     seen.events.events[0].while_starting = true;
     grammar.observe(&seen, &mut knowledge);
     let steps = r"manifest while starting[^;]+fail for 0.3s; wait [^;]+; [^;]+; wait 0.6s; heal";
-    let text = faults_of(&cases((grammar, knowledge), &[])).join("\n");
+    let text = faults_of(&first_cases(30, (grammar, knowledge), &[])).join("\n");
     assert!(regex::Regex::new(steps).unwrap().is_match(&text), "{text}");
 }
 
