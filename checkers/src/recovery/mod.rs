@@ -38,7 +38,7 @@ pub const CHECKER: &str = "recovery";
 /// So many failures in a row are no coincidence, even where most nodes refuse by design.
 pub(crate) const FAILURES_MIN: u64 = 20;
 
-const ERROR_CHARS_MAX: usize = 80;
+const ERROR_CHARS_MAX: usize = 200;
 
 const MAY_BE_SLOW: &str =
     "it may only be slow: to wait longer and then fail, use --check recover-within=90s";

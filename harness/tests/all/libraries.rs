@@ -27,7 +27,7 @@ pub(super) fn example(change: impl FnOnce(String) -> String) -> Option<TempDir> 
 fn a_node_on_standard_input_has_the_faults_and_the_verdicts_of_a_server() {
     let crash = "request['id'] < 20 or __import__('os').abort(); row =";
     for (old, new, expected, phrase) in [
-        ("row =", "print('{\"id\": 1}', 'a log line', sep='\\n'); row =", 0, "VALID"),
+        ("row =", "print('{\"id\": 1}', 'no line break', sep='\\n', end=''); row =", 0, "VALID"),
         ("= extra", "= off", 1, "lost"),
         ("row =", crash, 1, "signal 6"),
     ] {

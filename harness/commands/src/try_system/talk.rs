@@ -357,8 +357,12 @@ impl<'a> Talk<'a> {
             // A Maelstrom node that responded was not slow: the error says what its response lacks.
             _ if is_late && (heard.is_none() || self.asks.system.speaks.is_none()) => {
                 self.is_mute = self.starts_processes();
+                let hint = match self.asks.client.has(targets_clients::drivers::STDIO) {
+                    true => "the node has to flush a line with the id of the request; ",
+                    false => "",
+                };
                 let cause = format!(
-                    "{} timed out after {:?}: `timeout` in [client] sets the client timeout",
+                    "{} timed out after {:?}: {hint}`timeout` in [client] sets the client timeout",
                     op.f, self.timeout
                 );
                 self.findings.add(node, cause, Some(self.log_of(node)));

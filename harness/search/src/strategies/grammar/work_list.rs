@@ -235,7 +235,9 @@ impl WorkList {
                     };
                     (witness.case().is_some(), step.skipped, !step.event.is_of_file(), turn)
                 }
-                _ => (false, 0, false, 2),
+                // A service has few calls, and its database has many file operations.
+                Place::Call(..) => (false, 0, false, 1),
+                Place::Anywhere => (false, 0, false, 2),
             };
             (tries.fired, tries.fired_ever, is_foreign, cost, tries.missed, stream.draw())
         });

@@ -74,6 +74,11 @@ impl ClientDriver for Driver {
         super::program::DRIVER.has(client, function)
     }
 
+    fn flags(&self, _: &Start, _: &ClientConfig) -> Vec<(&'static str, &'static str)> {
+        // Without a power failure, a library that never syncs would pass.
+        vec![("faults", "mixed,power")]
+    }
+
     fn default_port(&self, _: &Start, _: &ClientConfig) -> Option<u16> {
         Some(RELAY_PORT)
     }

@@ -142,11 +142,18 @@ impl Relay {
     async fn deliver_responses(&self, output: pipe::Receiver) {
         let mut output = BufReader::new(output);
         while let Some(line) = read_line(&mut output).await {
-            let response = Heard::parse(&line).filter(|it| it.said["type"].is_string());
-            match response.and_then(|it| it.id()).filter(|id| (1..=self.last_id.get()).contains(id))
-            {
-                Some(id) => drop(self.waiting.borrow_mut().remove(&id).map(|it| it.send(line))),
-                None => drop(io::stderr().write_all(&line)),
+            // Other output may lack its line break.
+            let start = line.iter().position(|it| *it == b'{').filter(|_| line.ends_with(b"\n"));
+            let (prefix, rest) = line.split_at(start.unwrap_or(0));
+            let response = Heard::parse(rest).filter(|it| it.said["type"].is_string());
+            let id =
+                response.and_then(|it| it.id()).filter(|id| (1..=self.last_id.get()).contains(id));
+            if let Some(client) = id.and_then(|id| self.waiting.borrow_mut().remove(&id)) {
+                let _ = client.send(rest.to_vec());
+            }
+            let logged = if id.is_some() { prefix } else { &line }.trim_ascii_end();
+            if !logged.is_empty() {
+                let _ = io::stderr().write_all(&[logged, b"\n"].concat());
             }
         }
     }
