@@ -81,8 +81,8 @@ impl<'a> Shrinker<'a> {
             ],
             (false, false) => vec![
                 Self::reproduce,
-                Self::make_reliable_first,
                 Self::remove_all_steps,
+                Self::make_reliable_first,
                 Self::remove_steps,
                 Self::simplify_steps,
                 Self::weaken_steps,
