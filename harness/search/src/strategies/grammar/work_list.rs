@@ -33,7 +33,7 @@ const MISSES_MAX: u32 = 3;
 /// The occurrences of an event that are points, by how many pass first.
 const OCCURRENCES: [u32; 3] = [0, 1, 4];
 
-/// An error has two points. Later writes may repair what it has damaged, so one of them restarts the
+/// An error has two points. Later writes may repair its damage, so one of them restarts the
 /// node within this time. The other leaves time for delayed error handling.
 pub(super) const BRIEF_ERROR_MS: u64 = 60;
 
@@ -139,8 +139,8 @@ pub(super) fn is_brief_error(step: &EventStep) -> bool {
 
 /// Whether it fails an operation that changes stored data.
 fn is_storage_error(step: &EventStep) -> bool {
-    step.action == Action::FailOperation
-        && matches!(&step.event, Event::File { operation, .. } if FileOperation::ALL.contains(operation))
+    let Event::File { operation, .. } = &step.event else { return false };
+    step.action == Action::FailOperation && FileOperation::ALL.contains(operation)
 }
 
 fn name_of(step: &EventStep) -> String {
@@ -163,7 +163,7 @@ impl WorkList {
         let faults = profile.faults.iter().filter(|it| !it.contains('@'));
         let mut points = Vec::from_iter(faults.map(|name| (name.clone(), Place::Anywhere)));
         for (call, configuration) in self.calls.values() {
-            // Of the two error responses, the one after which the request has taken effect stays.
+            // Of the two error responses, the one after the request has taken effect stays.
             let effects = BTreeMap::from_iter(
                 calls::effects_on(call).map(|it| (name_of_connection_fault(it), it)),
             );
