@@ -26,7 +26,9 @@ pub(super) fn example(change: impl FnOnce(String) -> String) -> Option<TempDir> 
 #[test]
 fn a_node_on_standard_input_has_the_faults_and_the_verdicts_of_a_server() {
     let crash = "request['id'] < 20 or __import__('os').abort(); row =";
+    let log_line = "print(json.dumps({'id': request['id'], 'type': 'info', 'msg': 'hi'})); row =";
     for (old, new, expected, phrase) in [
+        ("row =", log_line, 0, "VALID"),
         ("row =", "print('{\"id\": 1}', 'no line break', sep='\\n', end=''); row =", 0, "VALID"),
         ("= extra", "= off", 1, "lost"),
         ("row =", crash, 1, "signal 6"),
@@ -40,6 +42,18 @@ fn a_node_on_standard_input_has_the_faults_and_the_verdicts_of_a_server() {
             assert!(code == expected && text.contains(phrase), "{new} {on}: {text}");
         }
     }
+}
+
+#[test]
+fn a_heal_lets_a_node_act_on_an_error_during_its_start() {
+    let start = "try: open(sys.argv[1] + '/lock', 'wb', 0).write(b'x')\n\
+        except OSError: __import__('time').sleep(0.3); db.execute('delete from kv')\nfor request";
+    let Some(directory) = example(|node| node.replace("for request", start)) else { return };
+    let steps = "--scenario=meanwhile before write lock while starting: fail for 1s; wait 1s; \
+        kill n1; heal; end";
+    let (code, text) =
+        tribunal(directory.path(), &[vec!["run", "--on=sim", steps], words(LOAD)].concat());
+    assert!(code == 1 && text.contains("missing from the final reads"), "{text}");
 }
 
 #[test]

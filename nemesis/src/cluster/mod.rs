@@ -160,6 +160,8 @@ pub(crate) struct Injection {
     pub(crate) involved: Vec<NodeId>,
     pub(crate) start_ms: u64,
     pub(crate) stop_ms: u64,
+    /// A `heal` step waits until then.
+    pub(crate) earliest_heal_ms: u64,
     /// Whether its window stays open because it has not taken effect yet.
     pub(crate) needs_overtime: bool,
     /// Until when the next step waits for its outcome.
@@ -339,7 +341,7 @@ impl Cluster<'_> {
     pub(crate) fn end_fault(&mut self, id: u32) {
         let now_ms = self.now_ms;
         if let Some(active) = self.find_mut(id) {
-            active.stop_ms = active.stop_ms.min(now_ms);
+            active.stop_ms = active.stop_ms.min(now_ms.max(active.earliest_heal_ms));
         }
     }
 

@@ -11,6 +11,9 @@ use targets_core::environment::FaultKind;
 use targets_core::events::{ArmedTrigger, Event, Trigger};
 use targets_core::links::NodeId;
 
+/// How long an I/O error during a start outlasts a heal, if its step has no length.
+const STARTUP_ERROR_MS: u64 = 1000;
+
 /// What the history says under `trigger` of a fault that waited for an event.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
@@ -181,8 +184,13 @@ impl Waiting {
 
     fn react(&self, cluster: &mut Cluster, node: NodeId) -> u32 {
         let (step, seen) = (&self.step, self.evidence(cluster, node));
-        let injection = cluster.new_injection(step.action.name(), Origin::Step, step.length_ms);
+        let mut injection = cluster.new_injection(step.action.name(), Origin::Step, step.length_ms);
         if matches!(step.action, Action::FailOperation) {
+            if step.while_starting {
+                // The restart that heals it would hide what the node makes of the error.
+                let length_ms = step.length_ms.unwrap_or(STARTUP_ERROR_MS);
+                injection.earliest_heal_ms = cluster.now_ms.saturating_add(length_ms);
+            }
             let fault = FailedOperation { node, when: step.when.0.clone() };
             let id = cluster.inject(injection, Box::new(fault), seen);
             let has_failed = self.trigger.fail_operation();

@@ -43,10 +43,21 @@ impl Shrinker<'_> {
         for (candidate, _) in unmeasured.take(EARLIER_SCENARIOS_MAX) {
             let (its_rate, _) = self.measure_batch(candidate, 0, FIRST_RUNS);
             if 2 * its_rate.percent() > rate.percent() {
-                return self.adopt_recipe(candidate, None, its_rate);
+                self.adopt_recipe(candidate, None, its_rate);
+                return self.measure_afresh();
             }
         }
         self.adopt_recipe(recipe, None, *rate);
+        self.measure_afresh();
+    }
+
+    /// The runs by which a scenario was chosen overstate its rate, so new ones replace them.
+    /// Without time for those, one of its failures is discounted.
+    fn measure_afresh(&mut self) {
+        let recipe = self.best_recipe();
+        let discounted = Rate { failed: self.rate.failed.saturating_sub(1), ..self.rate };
+        let (fresh, _) = self.measure_batch(&recipe, 0, FIRST_RUNS);
+        self.adopt(&recipe, None, if fresh.runs > 0 { fresh } else { discounted });
     }
 
     /// A failure without faults has a rate for each second of running. Its run is made longer
@@ -58,11 +69,11 @@ impl Shrinker<'_> {
         let mut recipe = Recipe { is_compact: false, ..self.recipe.clone() };
         recipe.main_ms = self.best_main_ms.max(3000).next_multiple_of(1000);
         let free_bytes = self.runner.free_bytes_per_run();
-        let (mut running_ms, mut failed) = (0, 0);
+        let (mut running_ms, mut failed, first_rate) = (0, 0, self.rate);
         while self.rate.percent() < 75 && recipe.main_ms < RUNNING_MS_MAX && !self.is_over() {
             recipe.main_ms = (3 * recipe.main_ms).min(RUNNING_MS_MAX);
             if !recipe.spec().is_ok_and(|case| fits_on_disk(&case.spec, free_bytes)) {
-                return;
+                break;
             }
             let (rate, mut failures) = self.measure_batch(&recipe, 0, FIRST_RUNS);
             running_ms += (rate.runs - rate.failed) as u64 * recipe.main_ms;
@@ -73,6 +84,9 @@ impl Shrinker<'_> {
             if rate.percent() > self.rate.percent() {
                 self.adopt_recipe(&recipe, failures.pop().map(|it| it.1), rate);
             }
+        }
+        if self.rate != first_rate {
+            self.measure_afresh();
         }
     }
 

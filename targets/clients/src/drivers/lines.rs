@@ -63,6 +63,13 @@ impl Heard {
         self.said["id"].as_u64()
     }
 
+    /// A structured log line may have an `id` and a `type` too, but it also has a message.
+    pub(super) fn follows_protocol(&self) -> bool {
+        let mut fields = self.said.as_object().into_iter().flat_map(serde_json::Map::keys);
+        matches!(self.said["type"].as_str(), Some("ok" | "fail" | "info" | "wrong"))
+            && fields.all(|it| ["id", "type", "value", "error", "retry_after"].contains(&&**it))
+    }
+
     pub(super) fn into_outcome(
         mut self,
         interface: Interface,

@@ -62,10 +62,6 @@ impl Writer<'_> {
                 Some(Provocation::Restart) => {
                     self.wait(self.longest_ms.min(if before == 0 { 500 } else { 100 }));
                     self.fill_slots(&[at_once(&[Effect::Crash], &[Victim::Any], &[Span::Instant])]);
-                    // A heal would restart the node right after its error.
-                    if round[0].is_error() {
-                        self.wait((2 * self.startup_error_ms()).min(self.longest_ms));
-                    }
                 }
                 Some(Provocation::Steps { case, .. }) => {
                     self.replay(list.scenarios.get(case).map_or(&[], Vec::as_slice), true);
@@ -149,11 +145,6 @@ impl Writer<'_> {
         Some(())
     }
 
-    /// A node that ignores an error needs so long to finish its start, and to serve some requests.
-    fn startup_error_ms(&self) -> u64 {
-        self.profile.startup_ms + 200
-    }
-
     fn with_timing(
         &mut self,
         mut step: EventStep,
@@ -164,7 +155,8 @@ impl Writer<'_> {
         step.hold_ms = self.draw_ms(if is_hold { Span::Failover } else { Span::Brief }).max(5);
         let length_ms = match &step.action {
             _ if is_brief_error(&step) => self.picker.stream.spread(10, BRIEF_ERROR_MS),
-            Action::FailOperation if step.while_starting => self.startup_error_ms(),
+            // A node that ignores the error has to finish its start, and serve some requests.
+            Action::FailOperation if step.while_starting => self.profile.startup_ms + 200,
             Action::FailOperation if is_repeated => {
                 self.picker.stream.spread(2 * BRIEF_ERROR_MS, 4 * ERROR_HANDLING_MS)
             }

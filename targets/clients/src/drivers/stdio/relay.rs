@@ -145,7 +145,7 @@ impl Relay {
             // Other output may lack its line break.
             let start = line.iter().position(|it| *it == b'{').filter(|_| line.ends_with(b"\n"));
             let (prefix, rest) = line.split_at(start.unwrap_or(0));
-            let response = Heard::parse(rest).filter(|it| it.said["type"].is_string());
+            let response = Heard::parse(rest).filter(Heard::follows_protocol);
             let id =
                 response.and_then(|it| it.id()).filter(|id| (1..=self.last_id.get()).contains(id));
             if let Some(client) = id.and_then(|id| self.waiting.borrow_mut().remove(&id)) {
