@@ -41,6 +41,8 @@ pub mod logins;
 #[doc(hidden)]
 pub mod majority;
 pub mod progress;
+#[doc(hidden)]
+pub mod ranges;
 pub mod recovery;
 mod roll_call;
 #[doc(hidden)]

@@ -80,10 +80,13 @@ pub fn operations(history: &History) -> impl Iterator<Item = Value> {
             "start": invoke.time_ns,
             "end": complete.filter(|_| outcome != EventType::Info).map(|event| event.time_ns),
         });
-if let Some(attempts) = retried.remove(&operation.invoke_index()) {
+        if let Some(key) = invoke.key {
+            line["key"] = Datum::from_json_text(history.text(key)).to_json();
+        }
+        if let Some(attempts) = retried.remove(&operation.invoke_index()) {
             line["attempts"] = json!(attempts);
         }
-line
+        line
     })
 }
 

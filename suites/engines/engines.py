@@ -11,9 +11,18 @@ import json
 import os
 import sys
 from collections.abc import Callable
-from typing import Any
+from itertools import takewhile
+from typing import Any, NamedTuple
 
-Engine = tuple[Callable[[bytes], bytes | None], Callable[[bytes, bytes], object]]
+Entries = list[tuple[bytes, bytes]]
+# A key without a value is deleted.
+Changes = list[tuple[bytes, bytes | None]]
+
+
+class Engine(NamedTuple):
+    get: Callable[[bytes], bytes | None]
+    scan: Callable[[bytes, bytes], Entries]
+    apply: Callable[[Changes], None]
 
 
 def open_sqlite(journal_mode: str, syncs: bool) -> Engine:
@@ -42,7 +51,30 @@ def table_of(database: Any) -> Engine:
         rows = database.execute("select value from kv where key = ?", (key,)).fetchall()
         return rows[0][0] if rows else None
 
-    return get, lambda key, value: database.execute("insert or replace into kv values (?, ?)", (key, value))
+    def scan(start: bytes, end: bytes) -> Entries:
+        query = "select key, value from kv where key >= ? and key < ? order by key"
+        return list(database.execute(query, (start, end)).fetchall())
+
+    def change(key: bytes, value: bytes | None) -> None:
+        if value is None:
+            database.execute("delete from kv where key = ?", (key,))
+        else:
+            database.execute("insert or replace into kv values (?, ?)", (key, value))
+
+    def apply(changes: Changes) -> None:
+        if len(changes) == 1:
+            change(*changes[0])
+            return
+        database.execute("begin")
+        try:
+            for key, value in changes:
+                change(key, value)
+            database.execute("commit")
+        except Exception:
+            database.execute("rollback")
+            raise
+
+    return Engine(get, scan, apply)
 
 
 def open_lmdb(syncs: bool) -> Engine:
@@ -53,11 +85,24 @@ def open_lmdb(syncs: bool) -> Engine:
             value: bytes | None = transaction.get(key)
             return value
 
-    def put(key: bytes, value: bytes) -> None:
-        with environment.begin(write=True) as transaction:
-            transaction.put(key, value)
+    def scan(start: bytes, end: bytes) -> Entries:
+        with environment.begin() as transaction:
+            cursor = transaction.cursor()
+            return list(takewhile(lambda entry: entry[0] < end, cursor)) if cursor.set_range(start) else []
 
-    return get, put
+    def apply(changes: Changes) -> None:
+        with environment.begin(write=True) as transaction:
+            apply_to(transaction, changes)
+
+    return Engine(get, scan, apply)
+
+
+def apply_to(batch: Any, changes: Changes) -> None:
+    for key, value in changes:
+        if value is None:
+            batch.delete(key)
+        else:
+            batch.put(key, value)
 
 
 def open_rocksdb(syncs: bool) -> Engine:
@@ -67,17 +112,42 @@ def open_rocksdb(syncs: bool) -> Engine:
     write_options.sync = syncs
     database = rocksdict.Rdict("rocksdb", options)
     database.set_write_options(write_options)
-    return database.get, database.put
+
+    def scan(start: bytes, end: bytes) -> Entries:
+        iterator, entries = database.iter(), []
+        iterator.seek(start)
+        while iterator.valid() and iterator.key() < end:
+            entries.append((iterator.key(), iterator.value()))
+            iterator.next()
+        # An I/O error ends an iteration early, and only this call reports it.
+        iterator.status()
+        return entries
+
+    def apply(changes: Changes) -> None:
+        batch = rocksdict.WriteBatch(raw_mode=True)
+        apply_to(batch, changes)
+        database.write(batch, write_options)
+
+    return Engine(database.get, scan, apply)
 
 
-def perform(engine: Engine, request: dict[str, Any]) -> str | None:
-    get, put = engine
-    key = str(request["key"]).encode()
-    if request["f"] == "write":
-        put(key, str(request["value"]).encode())
-        return None
-    value = get(key)
-    return None if value is None else value.decode(errors="replace")
+def encode(item: object) -> bytes:
+    return str(item).encode()
+
+
+def decode(data: bytes | None) -> str | None:
+    return None if data is None else data.decode(errors="replace")
+
+
+def perform(engine: Engine, request: dict[str, Any]) -> object:
+    function, argument = request["f"], request["value"]
+    if function == "read":
+        return decode(engine.get(encode(request["key"])))
+    if function == "scan":
+        return [[decode(key), decode(value)] for key, value in engine.scan(*map(encode, argument))]
+    changes = argument if function == "batch" else [(request["key"], argument)]
+    engine.apply([(encode(key), None if value is None else encode(value)) for key, value in changes])
+    return None
 
 
 def main() -> None:

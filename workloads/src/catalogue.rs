@@ -6,6 +6,7 @@ use crate::added;
 use crate::user_operations::{self, UserOperations};
 use crate::{bundled, templates};
 use checkers_core::history::History;
+use checkers_core::ranges;
 use targets_systems::catalogue::{Interface, Target};
 
 /// All workloads, in the order in which they are listed.
@@ -50,6 +51,11 @@ pub fn runs_test_commands(workload: &Workload) -> bool {
 
 /// The function that a workload cannot do without and the target does not serve, if there is one.
 pub fn lacks(target: &Target, workload: &Workload) -> Option<&'static str> {
+    let has_ranges =
+        || target.system.is_a_program() && ranges::FUNCTIONS.iter().any(|f| target.system.has(f));
+    if workload.uses_ranges() && !has_ranges() {
+        return Some("delete, scan or batch");
+    }
     let mut functions = workload.functions.iter().copied();
     // A bundled system claims every function of an interface, but has no revisions.
     let has =

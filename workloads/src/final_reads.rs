@@ -117,6 +117,16 @@ impl FinalReads {
         Self { used, ..self }
     }
 
+    /// Final reads that are just these operations.
+    pub(crate) fn listed(ops: impl IntoIterator<Item = Op>) -> Self {
+        let reads = Self::new(FinalReadsOptions::default());
+        Self {
+            following: ops.into_iter().map(|op| reads.first(op)).collect(),
+            begun: true,
+            ..reads
+        }
+    }
+
     pub(crate) fn unread_keys(&self) -> i64 {
         self.unasked
     }

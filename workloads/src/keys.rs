@@ -140,6 +140,13 @@ impl<T: Default> Keys<T> {
         result
     }
 
+    /// Replaces a key before it is used up.
+    pub(crate) fn retire(&mut self, key: i64, stream: &mut Stream) {
+        if let Some(index) = self.slot_of.remove(&key) {
+            self.slots[index] = self.fresh(index, stream);
+        }
+    }
+
     /// What is remembered of a key; nothing if it is not in use any more.
     pub fn memory_of(&mut self, key: i64) -> Option<&mut T> {
         let index = *self.slot_of.get(&key)?;

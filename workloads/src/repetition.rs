@@ -4,6 +4,7 @@ use crate::read_back::data_model;
 use crate::workload::Workload;
 use checkers::final_state::DataModel;
 use checkers_core::history::{Datum, Event, History, Op};
+use checkers_core::ranges::RangeRequest;
 
 impl Workload {
     /// What an invocation has asked for.
@@ -47,6 +48,13 @@ impl Repeater {
         Some(match (model, &op.value) {
             _ if is_read || model == DataModel::Counter => vec![op.clone()],
             (DataModel::GuardedRegister, _) => return None,
+            (DataModel::Register, Datum::Nil | Datum::Json(_)) => {
+                let mut request = RangeRequest::of(op)?;
+                if let RangeRequest::Batch(entries) = &mut request {
+                    entries.iter_mut().flat_map(|it| &mut it.1).for_each(|value| *value = fresh());
+                }
+                vec![request.op()]
+            }
             (_, Datum::Int(_)) => vec![with(op.f, Datum::Int(fresh()))],
             // Some clients compare by the version that they have last read.
             (DataModel::Register, Datum::Pair(..)) => {

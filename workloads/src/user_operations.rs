@@ -1,13 +1,17 @@
 //! Operations that a user defines in `[workload]`: which there are, and how their arguments are
 //! generated.
 
-use crate::workload::{Settings, SettingsError, Workload};
-use checkers_core::history::{Datum, Op};
+use crate::generator::Update;
+use crate::workload::{Settings, SettingsError, Workload, WorkloadOption};
+use checkers_core::history::{Datum, Op, Outcome};
 use checkers_core::sorting::SharedSort;
 use serde_json::Value;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use targets::external::user_workload::{OPERATIONS_OPTION, UserOperation};
 use targets_core::seed::Stream;
+
+/// An argument chooses among so many of the latest saved values.
+const SAVED_MAX: usize = 4;
 
 /// Whether the workload's operations are the user's.
 pub fn are_used_by(workload: &Workload) -> bool {
@@ -18,7 +22,10 @@ pub fn are_used_by(workload: &Workload) -> bool {
 #[derive(Clone, Debug)]
 pub struct UserOperations {
     all: Vec<(&'static str, UserOperation)>,
+    omitted: Vec<String>,
     last_unique: i64,
+    /// The latest parts of results, by their name and key. Those without a key include all others.
+    saved: BTreeMap<(String, Option<i64>), Vec<Value>>,
 }
 
 impl UserOperations {
@@ -40,7 +47,86 @@ impl UserOperations {
         // Operations name their function for good, and a process reads few files.
         let all =
             operations.into_iter().map(|(name, operation)| (&*name.leak(), operation)).collect();
-        Ok(Self { all, last_unique: 0 })
+        let omitted = settings.omitted_functions().map(str::to_owned).collect();
+        let operations = Self { all, omitted: Vec::new(), last_unique: 0, saved: BTreeMap::new() };
+        if !operations.can_supply_arguments() {
+            return Err(refuse(
+                "an operation that `saves` each name of `saved` before it is needed",
+            ));
+        }
+        let operations = Self { omitted, ..operations };
+        let is_known = |f: &String| operations.all.iter().any(|it| it.0 == f);
+        let can_run = operations.omitted.iter().all(is_known)
+            && operations.drawn().any(|it| !it.1.read_only || operations.omitted.is_empty())
+            && operations.can_supply_arguments();
+        let expected =
+            "operations of [workload] that leave an update, and a source for each `saved`";
+        can_run
+            .then_some(operations)
+            .ok_or(SettingsError::Option { name: WorkloadOption::WITHOUT.name, expected })
+    }
+
+    /// Those of the main phase.
+    fn drawn(&self) -> impl Iterator<Item = &(&'static str, UserOperation)> + Clone {
+        self.all.iter().filter(|(f, it)| weight(it) > 0 && !self.omitted.iter().any(|it| it == f))
+    }
+
+    /// Whether each operation can get its saved values, from others that have got theirs.
+    fn can_supply_arguments(&self) -> bool {
+        let mut names = BTreeSet::new();
+        let is_ready = |it: &UserOperation, names: &BTreeSet<&str>| {
+            self.has_saved_values(&it.value, &|name| names.contains(name))
+        };
+        for (_, operation) in self.drawn().flat_map(|_| self.drawn()) {
+            if is_ready(operation, &names) {
+                names.extend(operation.saves.keys().map(String::as_str));
+            }
+        }
+        self.drawn()
+            .chain(self.all.iter().filter(|it| it.1.is_final))
+            .all(|it| is_ready(&it.1, &names))
+    }
+
+    /// `{ saved = "NAME" }`. In a workload that saves nothing, it is a literal.
+    fn saved_name<'a>(&self, template: &'a Value) -> Option<&'a str> {
+        let name = template.as_object().filter(|table| table.len() == 1)?.get("saved")?.as_str();
+        name.filter(|_| self.all.iter().any(|(_, it)| !it.saves.is_empty()))
+    }
+
+    fn has_saved_values(&self, template: &Value, has: &dyn Fn(&str) -> bool) -> bool {
+        let is_ready = |part| self.has_saved_values(part, has);
+        match (self.saved_name(template), choices(template), template) {
+            (Some(name), ..) => has(name),
+            (_, Some(choices), _) => choices.iter().any(is_ready),
+            (.., Value::Array(parts)) => parts.iter().all(is_ready),
+            (.., Value::Object(parts)) => parts.values().all(is_ready),
+            _ => true,
+        }
+    }
+
+    /// What a keyed operation has saved belongs to its key.
+    fn saved_values(&self, name: &str, key: Option<i64>) -> &[Value] {
+        let is_keyed = self.drawn().any(|(_, it)| it.keyed && it.saves.contains_key(name));
+        self.saved.get(&(name.to_owned(), key.filter(|_| is_keyed))).map_or(&[], Vec::as_slice)
+    }
+
+    fn is_ready(&self, template: &Value, key: Option<i64>) -> bool {
+        self.has_saved_values(template, &|name| !self.saved_values(name, key).is_empty())
+    }
+
+    /// Keeps the parts of a result that other arguments use.
+    pub(crate) fn observe(&mut self, update: &Update<'_>) {
+        let Update::Completed { op, outcome: Outcome::Ok(result), .. } = update else { return };
+        for (name, pointer) in self.all.iter().filter(|it| it.0 == op.f).flat_map(|it| &it.1.saves)
+        {
+            let result = result.to_json();
+            let Some(part) = result.pointer(pointer).filter(|it| !it.is_null()) else { continue };
+            for key in [None].into_iter().chain(op.key.map(Some)) {
+                let values = self.saved.entry((name.clone(), key)).or_default();
+                values.insert(0, part.clone());
+                values.truncate(SAVED_MAX);
+            }
+        }
     }
 
     /// The workload with these as its functions.
@@ -54,43 +140,89 @@ impl UserOperations {
         Box::leak(Box::new(Workload { functions, looks, ..*workload }))
     }
 
-    /// One of each, those that change something first.
+    /// One of each, those that change something first, except those that need a saved value.
     pub fn one_of_each(&mut self, stream: &mut Stream) -> Vec<Op> {
         let mut positions: Vec<usize> = (0..self.all.len()).collect();
         positions.shared_sort_by_key(|at| self.all[*at].1.read_only);
-        positions.into_iter().map(|at| self.operation(at, stream)).collect()
+        positions.into_iter().filter_map(|at| self.operation(at, 1, stream)).collect()
+    }
+
+    /// Whether the final operations read every key.
+    #[doc(hidden)]
+    pub fn reads_keys_finally(&self) -> bool {
+        let reads = |it: &UserOperation| it.is_final && it.keyed && it.read_only;
+        self.all.iter().any(|(_, it)| reads(it) && self.has_saved_values(&it.value, &|_| false))
     }
 
     pub(crate) fn has_final(&self) -> bool {
         self.all.iter().any(|(_, operation)| operation.is_final)
     }
 
-    /// One of each that is done after the faults. Their unique numbers are above those of any run.
-    pub(crate) fn finals(&mut self, stream: &mut Stream) -> Vec<Op> {
+    /// The final operations of a key, or those without keys. Their unique numbers are above those
+    /// of any run.
+    pub(crate) fn finals(&mut self, key: Option<i64>, stream: &mut Stream) -> Vec<Op> {
         self.last_unique = self.last_unique.max(1 << 40);
-        let positions: Vec<usize> =
-            (0..self.all.len()).filter(|at| self.all[*at].1.is_final).collect();
-        positions.into_iter().map(|at| self.operation(at, stream)).collect()
+        let is_wanted = |it: &UserOperation| it.is_final && it.keyed == key.is_some();
+        let positions =
+            Vec::from_iter((0..self.all.len()).filter(|at| is_wanted(&self.all[*at].1)));
+        positions
+            .into_iter()
+            .filter_map(|at| self.operation(at, key.unwrap_or(0), stream))
+            .collect()
     }
 
-    /// A random one, by the weights.
-    pub(crate) fn draw(&mut self, stream: &mut Stream) -> Op {
-        let mut left = stream.below(self.all.iter().map(|(_, it)| weight(it)).sum());
-        let is_chosen = |(_, operation): &(_, UserOperation)| {
+    /// A random one, by the weights of those that have their saved values.
+    pub(crate) fn draw(&mut self, key: i64, stream: &mut Stream) -> Option<Op> {
+        let ready = Vec::from_iter(
+            self.drawn().filter(|(_, it)| self.is_ready(&it.value, it.keyed.then_some(key))),
+        );
+        let mut left = stream.below(ready.iter().map(|(_, it)| weight(it)).sum());
+        let (f, _) = ready.into_iter().find(|(_, operation)| {
             let is_chosen = left < weight(operation);
             left = left.saturating_sub(weight(operation));
             is_chosen
-        };
-        let position = self.all.iter().position(is_chosen).unwrap_or(0);
-        self.operation(position, stream)
+        })?;
+        self.operation(self.all.iter().position(|it| it.0 == *f)?, key, stream)
     }
 
-    fn operation(&mut self, position: usize, stream: &mut Stream) -> Op {
-        let (f, operation) = &self.all[position];
-        Op {
-            f,
-            key: None,
-            value: Datum::from_json(generate(&operation.value, &mut self.last_unique, stream)),
+    fn operation(&mut self, position: usize, key: i64, stream: &mut Stream) -> Option<Op> {
+        let ((f, operation), mut last_unique) = (&self.all[position], self.last_unique);
+        let key = operation.keyed.then_some(key);
+        let value = self.generate(&operation.value, key, &mut last_unique, stream)?;
+        self.last_unique = last_unique;
+        Some(Op { f, key, value: Datum::from_json(value) })
+    }
+
+    /// Nothing if a saved value is missing.
+    fn generate(
+        &self,
+        template: &Value,
+        key: Option<i64>,
+        last_unique: &mut i64,
+        stream: &mut Stream,
+    ) -> Option<Value> {
+        if let Some(name) = self.saved_name(template) {
+            return stream.pick(self.saved_values(name, key)).cloned();
+        }
+        if let Some(choices) = choices(template) {
+            let ready = Vec::from_iter(choices.iter().filter(|it| self.is_ready(it, key)));
+            return self.generate(stream.pick(&ready)?, key, last_unique, stream);
+        }
+        if let Some((first, last)) = range(template) {
+            let offset = stream.between(0, last.abs_diff(first).into()) as i64;
+            return Some((i64::from(first) + offset).into());
+        }
+        if template == "unique" {
+            *last_unique += 1;
+            return Some((*last_unique).into());
+        }
+        let mut generate = |part| self.generate(part, key, last_unique, stream);
+        match template {
+            Value::Array(parts) => parts.iter().map(generate).collect(),
+            Value::Object(parts) => {
+                parts.iter().map(|(name, it)| Some((name.clone(), generate(it)?))).collect()
+            }
+            literal => Some(literal.clone()),
         }
     }
 }
@@ -119,29 +251,6 @@ fn can_generate(template: &Value) -> bool {
     }
 }
 
-fn generate(template: &Value, last_unique: &mut i64, stream: &mut Stream) -> Value {
-    if let Some(choice) = choices(template).and_then(|choices| stream.pick(choices)) {
-        return generate(choice, last_unique, stream);
-    }
-    if let Some((first, last)) = range(template) {
-        return (i64::from(first) + stream.between(0, last.abs_diff(first).into()) as i64).into();
-    }
-    match template {
-        Value::String(word) if word == "unique" => {
-            *last_unique += 1;
-            (*last_unique).into()
-        }
-        Value::Array(parts) => {
-            parts.iter().map(|part| generate(part, last_unique, stream)).collect()
-        }
-        Value::Object(parts) => parts
-            .iter()
-            .map(|(name, it)| (name.clone(), generate(it, last_unique, stream)))
-            .collect(),
-        literal => literal.clone(),
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::{OPERATIONS_OPTION, Settings, UserOperations};
@@ -158,7 +267,7 @@ mod tests {
         let text = r#"{"a": {"weight": 3, "value": ["-1..1", "unique", {"one-of": ["x", "y"]}, "a..b"]},
                        "b": {}, "c": {"weight": 0}}"#;
         let (mut operations, mut stream) = (parse(text).unwrap(), Seed(1).stream("test"));
-        let drawn: Vec<_> = (0..1000).map(|_| operations.draw(&mut stream)).collect();
+        let drawn: Vec<_> = (0..1000).map(|_| operations.draw(0, &mut stream).unwrap()).collect();
         let values: Vec<_> =
             drawn.iter().filter(|op| op.f == "a").map(|op| op.value.to_json()).collect();
         assert!((700..800).contains(&values.len()) && drawn.iter().all(|op| op.f != "c"));
@@ -168,5 +277,18 @@ mod tests {
         for wrong in [r#"{"a": {"value": "2..1"}}"#, r#"{"a": {"value": {"one-of": []}}}"#, "{}"] {
             assert!(parse(wrong).is_none(), "{wrong}");
         }
+    }
+
+    #[test]
+    fn an_argument_waits_for_a_saved_value_of_its_key() {
+        use super::{Datum, Outcome, Update};
+        let text = r#"{"open": {"keyed": true, "saves": {"id": "/1"}},
+                       "close": {"keyed": true, "weight": 999999, "value": {"saved": "id"}}}"#;
+        let (mut operations, stream) = (parse(text).unwrap(), &mut Seed(1).stream("test"));
+        let (op, outcome) = (&operations.draw(3, stream).unwrap(), &Outcome::Ok(Datum::Pair(0, 7)));
+        operations.observe(&Update::Completed { thread: 0, op, outcome });
+        let drawn = [3, 4].map(|key| operations.draw(key, stream).map(|op| (op.f, op.value)));
+        assert_eq!(drawn, [Some(("close", Datum::Int(7))), Some(("open", Datum::Nil))]);
+        assert!(parse(&text.replacen("id", "other", 1)).is_none());
     }
 }

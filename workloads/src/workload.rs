@@ -14,6 +14,7 @@
 
 use crate::generator::{BoxGenerator, Context, Generator, GeneratorExt, Next, TimeLimit, Update};
 use crate::question::Question;
+use checkers_core::ranges;
 use checkers_core::watch::{GET, PUT, WATCH};
 use std::time::Duration;
 use targets_core::seed::Seed;
@@ -47,7 +48,15 @@ pub struct Workload {
 impl Workload {
     /// Whether it can be tried without this function: one that is drawn by a weight is left out.
     pub fn does_without(&self, f: &str) -> bool {
-        f == "cas" && self.has("mix") || self.uses_revisions() && ![PUT, GET, WATCH].contains(&f)
+        f == "cas" && self.has("mix")
+            || self.uses_revisions() && ![PUT, GET, WATCH].contains(&f)
+            || self.uses_ranges() && (f == "cas" || ranges::FUNCTIONS.contains(&f))
+    }
+
+    /// Whether it deletes, scans and writes batches, as far as its target can.
+    #[doc(hidden)]
+    pub fn uses_ranges(&self) -> bool {
+        self.checkers.contains(&ranges::CHECKER)
     }
 
     /// Whether its operations return revisions, unlike the reads and writes of its interface.
@@ -92,6 +101,14 @@ impl WorkloadOption {
         default: "uniform",
         about: "How often each key in use is chosen.",
     };
+    /// The functions that a run leaves out.
+    pub const WITHOUT: Self = Self {
+        name: "without",
+        takes: "functions, separated by commas",
+        default: "none",
+        about: "Functions that the main phase leaves out. Hunts draw them.",
+    };
+
     /// How long a key is in use.
     pub const OPS_PER_KEY: Self = Self {
         name: "ops-per-key",
@@ -210,6 +227,15 @@ impl Settings {
     /// The option with which a run asks for requests that keep evidence from being erased.
     #[doc(hidden)]
     pub const AUDIT: &str = "audit";
+
+    /// The option with which a run states the size of its largest values.
+    #[doc(hidden)]
+    pub const VALUE_BYTES_MAX: &str = "value-size";
+
+    pub(crate) fn omitted_functions(&self) -> impl Iterator<Item = &str> {
+        let list = self.option(WorkloadOption::WITHOUT.name).filter(|it| *it != "none");
+        list.unwrap_or_default().split_terminator(',')
+    }
 
     pub(crate) fn keeps_evidence(&self) -> bool {
         self.option(Self::AUDIT).is_some()

@@ -2,7 +2,8 @@
 //! each of its functions is answered, nobody is accused, and the end is looked at to its end.
 
 use checkers_core::budget::Budget;
-use checkers_core::history::{Event, EventType, History, Op, Outcome, Process};
+use checkers_core::history::{Datum, Event, EventType, History, Op, Outcome, Process};
+use checkers_core::ranges::RangeRequest;
 use checkers_core::verdict::Verdict;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -16,9 +17,17 @@ const THREADS: u32 = 10;
 
 /// One copy of the data behind an interface. Every operation takes effect when it is invoked, and
 /// is answered up to 10 ms later.
-fn world<'a>(store: &'a mut Store, interface: Interface, stream: &'a mut Stream) -> World<'a> {
+fn world<'a>(
+    (store, sorted): &'a mut (Store, BTreeMap<i64, i64>),
+    workload: &'a Workload,
+    stream: &'a mut Stream,
+) -> World<'a> {
     let answer = move |_, op: &Op| {
-        let request = interface.request(op).expect("the interface has what its workloads ask");
+        if workload.uses_ranges() {
+            return (Duration::from_nanos(stream.between(1, 10_000_000)), apply_sorted(sorted, op));
+        }
+        let request =
+            workload.interface.request(op).expect("the interface has what its workloads ask");
         let Answer::Settled(outcome) = request.answer(op, store.apply(&request)) else {
             panic!("{op:?}: one copy sends nobody elsewhere");
         };
@@ -28,14 +37,36 @@ fn world<'a>(store: &'a mut Store, interface: Interface, stream: &'a mut Stream)
     World { threads: THREADS, ops_max: usize::MAX, time_max, answer: Box::new(answer) }
 }
 
+/// No bundled system has deletes, scans and batches.
+fn apply_sorted(keys: &mut BTreeMap<i64, i64>, op: &Op) -> Outcome {
+    let key = op.key.unwrap_or_default();
+    let changes = match (RangeRequest::of(op), &op.value) {
+        (Some(RangeRequest::Scan(from, to)), _) => {
+            let entries = keys.range(from..to).map(|(key, value)| vec![*key, *value]);
+            return Outcome::Ok(Datum::from_json(entries.collect()));
+        }
+        (Some(request), _) => request.changes(),
+        (None, Datum::Pair(from, _)) if keys.get(&key) != Some(from) => {
+            return Outcome::Fail("mismatch".into());
+        }
+        (None, Datum::Int(value) | Datum::Pair(_, value)) => vec![(key, Some(*value))],
+        (None, _) => return Outcome::Ok(keys.get(&key).copied().map_or(Datum::Nil, Datum::Int)),
+    };
+    for (key, value) in changes {
+        keys.remove(&key);
+        keys.extend(value.map(|value| (key, value)));
+    }
+    Outcome::Ok(op.value.clone())
+}
+
 /// The main phase and the final looks.
 fn play(workload: &Workload) -> (Schedule, Schedule) {
     let settings = Settings { main_phase_ms: 3_000, ..Settings::default() };
     let mut phases: Phases = (workload.build)(&settings, Seed(7)).expect("sound settings");
-    let (mut store, mut stream) = (Store::default(), Seed(7).stream("world"));
-    let main = simulate(&mut phases, world(&mut store, workload.interface, &mut stream));
+    let (mut store, mut stream) = (Default::default(), Seed(7).stream("world"));
+    let main = simulate(&mut phases, world(&mut store, workload, &mut stream));
     phases.begin_final_reads();
-    let looks = simulate(&mut phases, world(&mut store, workload.interface, &mut stream));
+    let looks = simulate(&mut phases, world(&mut store, workload, &mut stream));
     (main, looks)
 }
 

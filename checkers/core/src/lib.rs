@@ -12,6 +12,7 @@ pub mod history;
 pub mod integrity;
 pub mod nearly_sorted;
 pub mod provenance;
+pub mod ranges;
 pub mod reason;
 pub mod service;
 mod shared_sort;

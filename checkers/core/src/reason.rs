@@ -104,6 +104,8 @@ reasons! {
     UncaughtException = "uncaught-exception": "A node logged an exception that is no violation."
     DamagedHistory = "damaged-history": "A record that a check needs is missing or unreadable."
     TestPanicked = "test-panicked": "A check, a model or a fault of a test in Rust panicked."
+    ModelFailed = "model-failed": "A model program crashed, hung or gave an unusable answer."
+    LenientModel = "lenient-model": "A model program accepts deliberately changed results."
 }
 
 impl Reason {
@@ -144,6 +146,9 @@ impl Reason {
                 "Correct the command. Its output is in the directory of the run."
             }
             Self::TestPanicked => "Correct the test. A check reports a bug as a `Violation`.",
+            Self::ModelFailed => {
+                "Correct the model. `tribunal check --model` tries it on a stored run."
+            }
             Self::NoRetries => "Add `lost-replies` to `--faults`, or increase `--time`.",
             Self::WatchStalled => {
                 "Read the log of that node. If it is only slow, increase `--settle`."

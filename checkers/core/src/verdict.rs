@@ -180,6 +180,8 @@ impl Judgement {
             "durability" => "acknowledged writes were lost",
             "effects" => "a request's effect was lost, duplicated or out of place",
             "exec" => "the test command failed",
+            "model-program" => "the history violates its model",
+            "ranges" => "a scan or a batch broke its guarantee",
             "verify" => "an invariant does not hold",
             "watch" => "a watch, a revision or a lease broke its guarantee",
             "elections" => "a term had two leaders",

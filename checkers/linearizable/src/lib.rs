@@ -24,6 +24,7 @@ mod intern;
 mod linearization;
 mod live;
 pub mod model;
+pub mod multi_register;
 mod numbers;
 pub mod object;
 pub mod objects;
@@ -32,6 +33,7 @@ mod observed;
 mod oracle;
 pub mod order;
 mod phantom;
+pub mod program;
 mod register;
 mod rounds;
 pub mod semantics;
@@ -204,6 +206,19 @@ pub fn check_model<M: Model>(
     let rounds = Rounds::run(parts.len(), budget, false, &|part, limits| {
         decide(model, &parts[part], limits)
     });
+    conclude(&question, history, model, &calls, &rounds, budget)
+}
+
+/// The judgement once the parts have been searched, with the evidence against an illegal one.
+fn conclude<M: Model>(
+    question: &Question<'_>,
+    history: &History,
+    model: &M,
+    calls: &calls::Calls<M::Op>,
+    rounds: &Rounds,
+    budget: &Budget<'_>,
+) -> Judgement {
+    let parts = &calls.parts;
     let mut illegal = rounds
         .illegal()
         .map(|part| {
@@ -216,13 +231,13 @@ pub fn check_model<M: Model>(
         checkers_core::provenance::explain(&mut evidence, history);
         Verdict::Invalid { evidence: Box::new(Evidence::Order(evidence)) }
     } else {
-        unknown(&rounds, budget, |part| (parts[part].name.as_deref(), required(&parts[part])))
+        unknown(rounds, budget, |part| (parts[part].name.as_deref(), required(&parts[part])))
             .map_or(Verdict::Valid, |why| Verdict::Unknown { why })
     };
     let required: usize = parts.iter().map(required).sum();
     let optional = parts.iter().map(|part| part.ops.len()).sum::<usize>() - required;
     let counts = [required, calls.indeterminate, optional];
-    question.judgement(verdict, figures(&rounds, counts, |part| parts[part].name.as_deref()))
+    question.judgement(verdict, figures(rounds, counts, |part| parts[part].name.as_deref()))
 }
 
 /// One part: at sight if the model can, else by search.

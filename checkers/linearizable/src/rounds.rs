@@ -38,6 +38,17 @@ impl Rounds {
         order: bool,
         decide: &(dyn Fn(usize, &Limits<'_>) -> Found + Sync),
     ) -> Self {
+        Self::run_from(SHARE_CONFIGURATIONS_FIRST, parts, budget, order, decide)
+    }
+
+    /// The same with another first share.
+    pub(super) fn run_from(
+        first_share: u64,
+        parts: usize,
+        budget: &Budget<'_>,
+        order: bool,
+        decide: &(dyn Fn(usize, &Limits<'_>) -> Found + Sync),
+    ) -> Self {
         let undecided = Found {
             outcome: Outcome::Spent { placed: 0 },
             engine: Engine::Search,
@@ -49,12 +60,12 @@ impl Rounds {
             configurations: 0,
             left: budget.configurations_max,
         };
-        let mut share_before = 0;
+        let mut share_before = 0_u64;
         loop {
             let undecided: Vec<usize> = rounds.spent().map(|(part, _)| part).collect();
             let fair = rounds.left / undecided.len().max(1) as u64;
-            let share = fair.min((4 * share_before).max(SHARE_CONFIGURATIONS_FIRST));
-            let more = share >= (2 * share_before).max(SHARE_CONFIGURATIONS_MIN);
+            let share = fair.min(share_before.saturating_mul(4).max(first_share));
+            let more = share / 2 >= share_before && share >= SHARE_CONFIGURATIONS_MIN;
             let first = share_before == 0;
             if undecided.is_empty() || !(more || first) || budget.stopped() {
                 return rounds;

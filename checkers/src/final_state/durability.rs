@@ -1,6 +1,6 @@
 //! The verdict on durability: acknowledged writes that no node has in the end.
 
-use super::model::Loss;
+use super::model::{Effect, Loss};
 use super::{FinalState, Key, KeyState, of_key};
 use checkers_core::evidence_ops::evidence_at;
 use checkers_core::history::History;
@@ -58,6 +58,12 @@ impl FinalState {
             if !by_node.is_empty() {
                 sentence += &format!(": {by_node}");
                 figures.push(("lost by node".to_owned(), by_node));
+            }
+            let is_resurrected = |(_, key, loss): &&KeyLoss<'_>| {
+                loss.writes.last().is_some_and(|at| key.writes.all[*at].effect == Effect::Delete)
+            };
+            if let count @ 1.. = lost.iter().filter(is_resurrected).count() {
+                sentence += &format!("; deleted keys that have a value again: {count}");
             }
             let evidence = evidence(history, *key, state, loss, sentence);
             Verdict::Invalid { evidence: Box::new(Evidence::Order(evidence)) }

@@ -102,6 +102,7 @@ impl Contents {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Effect {
     Set(i64),
+    Delete,
     Swap { from: i64, to: i64 },
     Insert(i64),
     Add(i64),
@@ -164,7 +165,9 @@ impl KeyWrites {
         let loss = match self.all.first().map(|write| write.effect) {
             None => None,
             Some(_) if model == DataModel::Queue => self.never_dequeued(),
-            Some(Effect::Set(_) | Effect::Swap { .. }) => self.overwritten(order, found),
+            Some(Effect::Set(_) | Effect::Delete | Effect::Swap { .. }) => {
+                self.overwritten(order, found)
+            }
             Some(Effect::Insert(_)) => {
                 found.as_elements().map(|all| self.not_among(&all.iter().copied().collect()))
             }
@@ -194,7 +197,15 @@ impl KeyWrites {
     /// The writes that should have replaced the value that a register holds.
     fn overwritten(&self, order: WriteOrder, found: &Contents) -> Option<Loss> {
         let value = match found {
-            Contents::Empty => return Some(self.acknowledged_where(|_| true)),
+            Contents::Empty => {
+                // Any delete may have come last, and the latest ones are the likeliest.
+                let mut least = self.acknowledged_where(|_| true);
+                for delete in self.all.iter().rev().filter(|it| it.effect == Effect::Delete) {
+                    let loss = self.replacing(delete, None, order).filter(|it| it.count > 0)?;
+                    least = std::cmp::min_by_key(least, loss, |it| it.count);
+                }
+                return Some(least);
+            }
             Contents::Value(value) => *value,
             _ => return None,
         };
@@ -206,10 +217,15 @@ impl KeyWrites {
         // that nobody wrote is for the consistency checker to report.
         let source =
             self.all.iter().filter(stores).max_by_key(|w| w.ok_index.unwrap_or(usize::MAX));
-        let source = source?;
+        self.replacing(source?, Some(value), order)
+    }
+
+    /// The acknowledged writes that have to replace the value that `source` has stored.
+    fn replacing(&self, source: &Write, value: Option<i64>, order: WriteOrder) -> Option<Loss> {
         let stored_at = source.ok_index?;
         Some(self.acknowledged_where(|write| {
-            let has_seen_it = matches!(write.effect, Effect::Swap { from, .. } if from == value);
+            let has_seen_it =
+                matches!(write.effect, Effect::Swap { from, .. } if Some(from) == value);
             let is_later = write.invoke_index > stored_at;
             match order {
                 WriteOrder::RealTime => is_later || has_seen_it,

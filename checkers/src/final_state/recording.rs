@@ -5,6 +5,7 @@ use super::{FAILURES_MAX, FinalState, Key, NodeState, Observation, Replica};
 use crate::progress::has_write_step;
 use checkers_core::history::notes::Phase;
 use checkers_core::history::{Datum, Event, EventType, History, Process};
+use checkers_core::ranges::RangeRequest;
 use serde_json::Value as Json;
 
 /// An operation that has completed.
@@ -89,6 +90,16 @@ impl FinalState {
         let model = self.requirements.model;
         if model == DataModel::Transactions {
             return self.record_transaction(op);
+        }
+        if model == DataModel::Register
+            && op.complete.kind != EventType::Fail
+            && let Some(request) = RangeRequest::of_event(op.history, op.invoke)
+        {
+            for (key, value) in request.changes() {
+                let write = op.write(value.map_or(Effect::Delete, Effect::Set));
+                self.keys.entry(Some(key)).or_default().writes.all.push(write);
+            }
+            return;
         }
         let Ok(key) = op.invoke.key.map(|key| op.history.text(key).parse()).transpose() else {
             return;

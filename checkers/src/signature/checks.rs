@@ -2,13 +2,14 @@
 
 use super::{Anomaly, Signature, values};
 use crate::final_state::DataModel;
+use crate::ranges::WRONG_SCAN;
 use checkers_core::history::History;
 use checkers_core::service::exploration::AttemptResult;
 use checkers_core::service::{Record, effects, verify};
 use checkers_core::verdict::{
     AnomalyEvidence, Evidence, EvidenceOp, Judgement, OrderEvidence, Verdict,
 };
-use checkers_core::{assertions, watch};
+use checkers_core::{assertions, ranges, watch};
 
 /// Classes of isolation anomalies, the worst first. Others, such as a wrong read of a transaction's
 /// own write, are worse still.
@@ -84,7 +85,11 @@ pub fn violations(
         ("assertions", _) => assertions::by_message(history),
         // The message is all that a user's checker says about the kind of violation.
         ("custom", _) => vec![(evidence.sentence().to_owned(), whole())],
-        _ if is_of_registers => Vec::new(),
+        _ if is_of_registers && check != ranges::CHECKER => judgement
+            .violated()
+            .filter(|it| *it == WRONG_SCAN)
+            .map(|it| (it.to_owned(), whole()))
+            .collect(),
         _ => judgement.violated().map(|name| (name.to_owned(), whole())).collect(),
     };
     let mut all =
@@ -92,7 +97,7 @@ pub fn violations(
             Violation::new(check, named_signature(anomaly, &name), evidence)
         }));
     if all.is_empty() {
-        let stale = is_of_registers.then(|| values::stale_read(history, evidence.ops())).flatten();
+        let stale = is_of_registers.then(|| values::stale_read(history, evidence)).flatten();
         let needs_name = matches!(anomaly, Anomaly::Inconsistent | Anomaly::Invariant);
         all.push(with_whole(stale.unwrap_or(Signature::new(anomaly, needs_name.then_some(check)))));
     }

@@ -6,13 +6,23 @@ use checkers_core::evidence_ops::evidence_at;
 use checkers_core::history::fault_action::{FaultAction, FaultKind};
 use checkers_core::history::model::Effect;
 use checkers_core::history::{Datum, EventType, History, Symbol};
-use checkers_core::verdict::{EvidenceOp, OrderEvidence};
+use checkers_core::verdict::{Evidence, OrderEvidence};
 use rustc_hash::{FxHashMap, FxHashSet};
 use std::collections::BTreeMap;
 
+/// What a delete writes.
+const DELETED: i64 = i64::MIN;
+
+#[derive(Clone, Copy, PartialEq, Eq, Hash)]
+enum Key {
+    OfEvent(Option<Symbol>),
+    /// Scans and batches have their keys in their arguments.
+    Number(i64),
+}
+
 /// An operation that reads or writes one key.
 struct Access {
-    key: Option<Symbol>,
+    key: Key,
     invoked: usize,
     /// The index of its `ok`.
     acknowledged: Option<usize>,
@@ -24,6 +34,28 @@ struct Access {
 
 /// Nothing if the history has a function whose effect is not known here.
 fn accesses(history: &History) -> Option<Vec<Access>> {
+    accesses_of_single_keys(history).or_else(|| accesses_of_ranges(history))
+}
+
+fn accesses_of_ranges(history: &History) -> Option<Vec<Access>> {
+    let keys = crate::ranges::accesses::by_key(history).ok()?;
+    let all = keys.iter().flat_map(|(key, accesses)| {
+        accesses.iter().map(|it| {
+            let acknowledged = it.op.complete_index().filter(|_| it.outcome == EventType::Ok);
+            Access {
+                key: Key::Number(*key),
+                invoked: it.op.invoke_index(),
+                acknowledged,
+                has_failed: it.outcome == EventType::Fail,
+                written: it.writes.map(|value| value.unwrap_or(DELETED)),
+                observed: acknowledged.and(it.reads).map(|it| it.map_or(Datum::Nil, Datum::Int)),
+            }
+        })
+    });
+    Some(all.collect())
+}
+
+fn accesses_of_single_keys(history: &History) -> Option<Vec<Access>> {
     let all = history.operations().iter().map(|operation| {
         let (invoked, outcome) = (operation.invoke_index(), operation.outcome(history));
         let acknowledged = operation.complete_index().filter(|_| outcome == EventType::Ok);
@@ -37,7 +69,14 @@ fn accesses(history: &History) -> Option<Vec<Access>> {
             _ => return None,
         };
         let has_failed = outcome == EventType::Fail;
-        Some(Access { key: event.key, invoked, acknowledged, has_failed, written, observed })
+        Some(Access {
+            key: Key::OfEvent(event.key),
+            invoked,
+            acknowledged,
+            has_failed,
+            written,
+            observed,
+        })
     });
     all.collect()
 }
@@ -105,8 +144,12 @@ pub(super) fn impossible_reads(
 }
 
 /// The signature of a counterexample on registers, which ends in an operation that missed a write.
-pub(super) fn stale_read(history: &History, ops: &[EvidenceOp]) -> Option<Signature> {
-    let accesses = accesses(history)?;
+pub(super) fn stale_read(history: &History, evidence: &Evidence) -> Option<Signature> {
+    let (mut accesses, ops) = (accesses(history)?, evidence.ops());
+    // A scan has also read other keys than that of the counterexample.
+    if let Evidence::Order(OrderEvidence { key: Some(key), .. }) = evidence {
+        accesses.retain(|it| !matches!(it.key, Key::Number(number) if key.parse() != Ok(number)));
+    }
     let is_evidence = |it: &Access| ops.iter().any(|op| op.invoke_index == it.invoked);
     let stale = accesses.iter().rfind(|it| it.observed.is_some() && is_evidence(it))?;
     let of_key = || accesses.iter().filter(|it| it.key == stale.key);

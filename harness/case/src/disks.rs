@@ -3,6 +3,7 @@
 use super::TestCase;
 use harness_config::exit::Failure;
 use nemesis::scenario::Scenario;
+use targets::external::user_workload::UserWorkload;
 use targets_core::environment::Capabilities;
 use targets_systems::catalogue::Interface;
 
@@ -18,13 +19,16 @@ impl TestCase {
                 | Interface::Counter
                 | Interface::Bank
                 | Interface::Log
-        );
+        ) || self.modelled_workload().is_some_and(UserWorkload::has_final);
         let reasons = [
             (!self.target.system.is_a_program(), "it needs a system file"),
             (!self.roster().spared.is_empty(), "it kills every node, and some are spared"),
             (self.spec.compose.is_some(), "Compose projects are not supported"),
             (self.workload.uses_revisions(), "revisions and leases differ after a rewind"),
-            (!is_readable, "it needs a kv, txn, set, counter, bank or log workload"),
+            (
+                !is_readable,
+                "it needs a kv, txn, set, counter, bank or log workload, or a model with a final operation",
+            ),
         ];
         reasons.into_iter().find_map(|(applies, why)| applies.then_some(why))
     }

@@ -20,6 +20,7 @@ use targets_core::seed::Seed;
 use targets_core::system::{Setup, SetupError};
 use targets_systems::catalogue::{Interface, PlantedBug, Target};
 use workloads::catalogue as work;
+use workloads::catalogue::WorkloadOption;
 use workloads::catalogue::{Phases, Settings, Weights, Workload};
 use workloads::choice::{Balancing, NodeChoice};
 use workloads::eventual::EVENTUAL;
@@ -133,9 +134,27 @@ impl TestCase {
         Ok(case)
     }
 
+    /// Its `[workload]`, if that is in use and has a model program.
+    pub fn modelled_workload(&self) -> Option<&targets::external::user_workload::UserWorkload> {
+        let declared = self.system.configuration?.description.workload.as_ref();
+        declared.filter(|it| {
+            !it.model.is_missing() && workloads::user_operations::are_used_by(self.workload)
+        })
+    }
+
+    /// Whether hunts and minimization may leave out functions. A user's checker may need them all.
+    pub fn may_omit_functions(&self) -> bool {
+        let is_only_modelled = self.modelled_workload().is_some_and(|it| it.checker.is_missing());
+        self.workload.has(WorkloadOption::WITHOUT.name)
+            && (is_only_modelled || !workloads::user_operations::are_used_by(self.workload))
+    }
+
     /// What the workload is asked for.
     pub fn settings(&self) -> Settings {
-        let has = |f: &str| self.target.system.has(f);
+        let omitted = last_value(&self.workload_options, WorkloadOption::WITHOUT.name);
+        let is_omitted =
+            |f: &str| omitted.as_ref().is_some_and(|all| all.split(',').any(|it| it == f));
+        let has = |f: &str| self.target.system.has(f) && !is_omitted(f);
         let audit = self
             .checks()
             .enforces(checkers::audit::CHECKER)
@@ -155,11 +174,34 @@ impl TestCase {
                 cas: self.spec.mix.2,
             },
             nodes: self.client_nodes(),
-            options: self.workload_options.iter().cloned().chain(audit).chain(idempotent).collect(),
+            options: self
+                .workload_options
+                .iter()
+                .cloned()
+                .chain(audit)
+                .chain(idempotent)
+                .chain(self.range_options())
+                .collect(),
             unserved: self.workload.functions.iter().copied().filter(|f| !has(f)).collect(),
             eventual: self.claim == EVENTUAL,
             ..Settings::default()
         }
+    }
+
+    /// What a workload with scans has to know of the run.
+    fn range_options(&self) -> impl Iterator<Item = (&'static str, String)> {
+        let of_file = || self.system.configuration?.description.client.get::<u32>("value-size");
+        let options = self.workload.uses_ranges().then(|| {
+            let size = self.spec.value_size.map(|(_, most)| most).or_else(of_file).unwrap_or(1);
+            [
+                (Settings::VALUE_BYTES_MAX, size.max(1).to_string()),
+                (
+                    checkers_core::ranges::ATOMIC_SCANS,
+                    self.checks().claims_atomic_scans.to_string(),
+                ),
+            ]
+        });
+        options.into_iter().flatten()
     }
 
     /// The checks of the run besides its consistency model. Validation has refused bad settings.

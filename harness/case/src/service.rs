@@ -70,7 +70,11 @@ impl TestCase {
         let limits = self.workload.functions.iter().map(|f| (*f, config.description.retries(f)));
         // The read of a built-in workload is never indeterminate, so it would never be retried.
         let is_read = |f| f == "read" && self.workload.interface != Interface::Commands;
+        // A repeated delete or batch could undo the writes that came in between.
+        let is_of_ranges =
+            |f| self.workload.uses_ranges() && checkers_core::ranges::FUNCTIONS.contains(&f);
         limits
+            .filter(|(f, _)| !is_of_ranges(*f))
             .filter(|(f, limit)| *limit > 0 && !is_read(*f) && self.unsafe_retry() != Some(f))
             .collect()
     }

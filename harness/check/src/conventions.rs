@@ -19,7 +19,7 @@ pub(super) fn translate(
     loaded: &mut Loaded,
 ) {
     let (history, notes) = (&mut loaded.reading.history, &mut loaded.notes);
-    notes.extend(functions::rename(names, question, history));
+    notes.extend(functions::rename(names, functions::supported_by(question), history));
     notes.extend(keys::take_out(args, question, loaded.format, history));
     if matches!(question, Question::Object(_))
         && let count @ 1.. = history.treat_absent_reads_as_nil()

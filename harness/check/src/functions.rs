@@ -21,18 +21,22 @@ const SYNONYMS: [(&str, &[&str]); 10] = [
     ("poll", &["final-poll"]),
 ];
 
-/// Renames and ignores functions, and returns a note on each.
-pub(super) fn rename(
-    flags: &FunctionArgs,
-    question: &Question,
-    history: &mut History,
-) -> Vec<String> {
-    let supported = match question {
+/// The functions whose synonyms are translated.
+pub(super) fn supported_by(question: &Question) -> &'static [&'static str] {
+    match question {
         Question::Invariant(invariant, _) => invariant.functions(),
         // An object refuses what it does not support, so only the names of reads are translated.
         Question::Object(_) => &["read", "get"],
-        Question::Transactions(_) => return Vec::new(),
-    };
+        Question::Transactions(_) => &[],
+    }
+}
+
+/// Renames and ignores functions, and returns a note on each.
+pub(super) fn rename(
+    flags: &FunctionArgs,
+    supported: &[&str],
+    history: &mut History,
+) -> Vec<String> {
     let mut rules = flags.rules();
     let given = rules.len();
     mark_final_reads(history, &rules);

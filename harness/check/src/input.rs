@@ -1,6 +1,7 @@
 //! One input from its name to its answer: what it is, which file it means, and who judges it.
 
 use super::answer::Answer;
+use super::fields::FieldCheck;
 use super::{conventions, invariants, lost_writes, objects, question, store_text, transactions};
 use crate::stored::{self, StoredRun};
 use checkers_core::verdict::Verdict;
@@ -95,12 +96,12 @@ fn judge_file(
     file: &Path,
     final_from: Option<usize>,
 ) -> Result<Answer, Failure> {
-    let read_as = question::read_as(args);
+    let fields = &FieldCheck::new(names, question);
     // Transactions may be read without a history.
     if let Question::Transactions(question) = question {
-        return transactions::judge(args, question, input, file, read_as);
+        return transactions::judge(args, question, fields, input, file);
     }
-    let mut loaded = history_file::load_within(file, read_as, args.mem)?;
+    let mut loaded = question::load(args, file, &fields.policy)?;
     loaded.reading.history.restore_nil_reads_of_a_run();
     if let Some(index) = final_from {
         loaded.reading.history.mark_final_reads_from(index);
@@ -109,9 +110,9 @@ fn judge_file(
     let lost = lost_writes::count(question, &loaded.reading.history);
     let mut answer = match question {
         Question::Transactions(_) => unreachable!("they were judged above"),
-        Question::Object(question) => objects::judge(args, question, input, file, loaded),
+        Question::Object(question) => objects::judge(args, question, fields, input, file, loaded),
         Question::Invariant(invariant, options) => {
-            invariants::judge(*invariant, options, input, file, loaded)
+            invariants::judge(*invariant, options, fields, input, file, loaded)
         }
     }?;
     answer.notes.extend(lost_writes::report(lost, &mut answer.verdict));

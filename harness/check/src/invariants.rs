@@ -2,6 +2,7 @@
 
 use super::answer::{Answer, doubt};
 use super::conventions::{Reads, adopt_completed_values};
+use super::fields::FieldCheck;
 use super::{needs, nil_reads, objects};
 use checkers::invariants::{Invariant, Options};
 use checkers_core::history::{EventType, History, Value, pairing};
@@ -17,6 +18,7 @@ use std::path::Path;
 pub(super) fn judge(
     invariant: Invariant,
     options: &Options,
+    fields: &FieldCheck<'_>,
     input: &str,
     file: &Path,
     loaded: Loaded,
@@ -32,6 +34,8 @@ pub(super) fn judge(
         judged = judge_invariant(input, &reading.history, invariant, options);
     }
     let history = &reading.history;
+    fields.refuse(&reading, file, &judged.verdict)?;
+    doubt(&mut judged, history.assumptions.doubt());
     let vanished = |index| {
         format!(
             "line {}: the last read of a written key failed because the key does not exist; if \

@@ -8,7 +8,7 @@ use harness_case::cli::check::CheckArgs;
 use harness_run::verdict::judge::Question;
 
 /// What is said of a history whose keys stood in its values.
-const FOUND: &str =
+pub(super) const FOUND: &str =
     "every value is a [key, value] pair, so the history was read as with --independent";
 
 /// Whether a pair that is asked for with nil in it can be something else than a key's.

@@ -16,6 +16,7 @@
 mod answer;
 mod conventions;
 mod drawings;
+mod fields;
 mod functions;
 mod input;
 mod invariants;
@@ -25,6 +26,7 @@ mod needs;
 mod nil_reads;
 mod objects;
 mod print;
+mod program;
 mod question;
 mod store_text;
 pub mod stored;
@@ -50,6 +52,14 @@ use std::path::Path;
 /// Judges everything that was named, even when some of it cannot be read.
 pub fn check(args: &CheckArgs, names: &FunctionArgs) -> Result<Ending, Failure> {
     let args = &input::with_model_of_runs(args);
+    if let Some(command) = program::named_by(args) {
+        let results = program::judge_all(args, names, command);
+        print::all(args, &results)?;
+        return end(results);
+    }
+    if names.order.is_some() {
+        return Err(Failure::Usage("--order applies only to a model program".to_owned()));
+    }
     if let Some(workload) = workloads::named_by(args) {
         if !names.rules().is_empty() {
             return Err(Failure::Usage(format!(
@@ -66,10 +76,11 @@ pub fn check(args: &CheckArgs, names: &FunctionArgs) -> Result<Ending, Failure> 
     let question = question::question(args, Semantics::default())?;
     unused::refuse(args, Some(&question))?;
     if args.stream {
+        let fields = &fields::FieldCheck::new(names, &question);
         let question = question::of_a_stream(args, &question)?;
         // What is said of a stream is said at once, and not only when all of them have ended.
         let judge = |input: &String| {
-            let answer = stream::judge(args, question, input)?;
+            let answer = stream::judge(args, question, fields, input)?;
             print::one_stream(args, &answer);
             Ok(answer)
         };
@@ -95,13 +106,15 @@ pub struct Checked {
 /// Judges the only input, and gives its history as the checkers saw it.
 pub fn one(args: &CheckArgs) -> Result<Checked, Failure> {
     let args = &input::with_model_of_runs(args);
-    if let Some(workload) = workloads::named_by(args) {
-        let (answer, history) = workloads::judge(args, workload, &args.inputs[0])?;
+    let (names, input) = (&FunctionArgs::default(), &args.inputs[0]);
+    let by_program =
+        program::named_by(args).map(|it| program::judge(args, names, it, input, &mut None));
+    let by_workload = || workloads::named_by(args).map(|it| workloads::judge(args, it, input));
+    if let Some((answer, history)) = by_program.or_else(by_workload).transpose()? {
         return Ok(Checked { history, judgements: answer.verdict.judgements, notes: answer.notes });
     }
     let question = question::question(args, Semantics::default())?;
     unused::refuse(args, Some(&question))?;
-    let names = &FunctionArgs::default();
     let answer = input::judge(args, names, &question, &args.inputs[0])?;
     // Transactions are judged without a history, so it is read by itself.
     let file = match answer.replacement {

@@ -33,10 +33,11 @@ pub(super) fn invocations(
     )))
 }
 
+pub(super) const LINEARIZABILITY: RealTime =
+    RealTime { promise: "linearizability", instead: "--consistency sequential, for registers" };
+
 pub(super) fn of_object(question: &ObjectQuestion) -> Option<RealTime> {
-    let real_time =
-        RealTime { promise: "linearizability", instead: "--consistency sequential, for registers" };
-    (question.promise == Promise::Linearizable).then_some(real_time)
+    (question.promise == Promise::Linearizable).then_some(LINEARIZABILITY)
 }
 
 pub(super) fn of_transactions(question: &TxnQuestion) -> Option<RealTime> {

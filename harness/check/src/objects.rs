@@ -2,6 +2,7 @@
 
 use super::answer::{Answer, doubt};
 use super::conventions::{Reads, adopt_completed_values};
+use super::fields::FieldCheck;
 use super::{needs, nil_reads, print, question};
 use checkers_core::history::import::Format;
 use checkers_core::history::jsonl::Reading;
@@ -20,6 +21,7 @@ use std::path::Path;
 pub(super) fn judge(
     args: &CheckArgs,
     asked: &ObjectQuestion,
+    fields: &FieldCheck<'_>,
     input: &str,
     file: &Path,
     loaded: Loaded,
@@ -64,6 +66,8 @@ pub(super) fn judge(
             Some(Unfit::Nothing) | None => {}
         }
     }
+    fields.refuse(&reading, file, &verdict.verdict)?;
+    doubt(&mut verdict, history.assumptions.doubt());
     let is_consistent = verdict.verdict == Verdict::Valid;
     doubt(&mut verdict, Observed::of(history, question.object, &question.semantics).why_vacuous());
     let mut answer = Answer::new(input, Some(format), notes, verdict);

@@ -2,6 +2,7 @@
 
 use checkers::consistency::Consistency;
 use checkers::invariants::{self, Invariant};
+use checkers_core::history::import::fields::FieldPolicy;
 use checkers_core::history::import::{Format, ImportOptions};
 use checkers_core::history::{Datum, Event};
 use checkers_linearizable::semantics::{FailedCas, NilRead, Open};
@@ -14,12 +15,13 @@ use harness_case::cli::check::{
 use harness_config::exit::Failure;
 use harness_config::terminal::suggest;
 use harness_run::verdict::judge::{ObjectQuestion, Promise, Question, Spend, TxnQuestion};
-use harness_store::history_file::ReadAs;
 use harness_store::history_file::memory::available_bytes;
+use harness_store::history_file::{self, Loaded, ReadAs};
+use std::path::Path;
 use workloads::catalogue::{WORKLOADS, Workload};
 
 /// The name of the strongest promise.
-const LINEARIZABLE: &str = "linearizable";
+pub(super) const LINEARIZABLE: &str = "linearizable";
 
 /// What asks for an invariant where an object has the same name.
 const INVARIANT: &str = "invariant";
@@ -57,6 +59,9 @@ pub(super) fn question(args: &CheckArgs, base: Semantics) -> Result<Question, Fa
              one"
         ))),
         (_, Some(object)) => object_question(args, object, base).map(Question::Object),
+        (None, None) if Path::new(name).is_file() => Err(Failure::Usage(format!(
+            "--model {name}: give the command that runs this file, such as 'python3 {name}' or ./{name}"
+        ))),
         (None, None) => {
             let known = known_models().map(|(name, ..)| name);
             Err(Failure::Usage(suggest::unknown("model", name, known, "tribunal list models")))
@@ -199,6 +204,12 @@ pub(super) fn read_as(args: &CheckArgs) -> ReadAs {
         FormatName::JepsenLog => Format::JepsenLog,
     });
     ReadAs { format, options: ImportOptions { independent: args.independent } }
+}
+
+pub(super) fn load(args: &CheckArgs, file: &Path, fields: &FieldPolicy) -> Result<Loaded, Failure> {
+    let ReadAs { format, options } = read_as(args);
+    let (reader, format) = history_file::open_within(file, format, args.mem)?;
+    history_file::load_with_fields(reader, format, file, options, fields)
 }
 
 /// What the checkers of one input may spend: the events that it holds in memory come off, and what

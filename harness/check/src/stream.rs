@@ -2,6 +2,7 @@
 
 use super::answer::Answer;
 use super::conventions::Reads;
+use super::fields::FieldCheck;
 use super::{needs, nil_reads, question};
 use checkers_core::history::absent::is_absent_read;
 use checkers_core::history::activity::Activity;
@@ -23,6 +24,7 @@ use std::path::Path;
 pub(super) fn judge(
     args: &CheckArgs,
     question: &ObjectQuestion,
+    fields: &FieldCheck<'_>,
     input: &str,
 ) -> Result<Answer, Failure> {
     let file = history_file::locate(Path::new(input))?;
@@ -33,11 +35,14 @@ pub(super) fn judge(
     let mut live = Live::new(&question.object, &question.semantics, question::memory(args));
     // The checkers have an optimised reader for this type.
     let reader: &mut dyn BufRead = &mut reader;
-    let mut events = Events::new(reader, input, format, read_as.options);
+    let mut events =
+        Events::new(reader, input, format, read_as.options).with_fields(&fields.policy);
     let (mut count, mut activity) = (0, Activity::default());
     let mut observed = Observed::new(question.object, &question.semantics);
     let mut completions = Reads::of_object(question.object).map(|_| CompletionWatch::default());
     let mut silent_reads = 0;
+    let (mut open, mut unchecked_result) = (rustc_hash::FxHashMap::default(), None);
+    let refuse = |(index, field)| Err(Failure::Usage(format!("{input}: event {index}: {field}")));
     while let Some((index, mut event)) =
         events.next_event().map_err(|error| Failure::Usage(error.to_string()))?
     {
@@ -47,6 +52,13 @@ pub(super) fn judge(
                 "{input}: event {index} has a [key, nil] pair as its argument: if values contain \
                  keys, use --independent"
             )));
+        }
+        if event.kind == EventType::Invoke && event.process.number().is_some() {
+            open.insert(event.process, event);
+        } else if let Some(invoke) = open.remove(&event.process) {
+            let [argument, result] = fields.unchecked(&invoke, Some(&event), events.symbols());
+            argument.map_or(Ok(()), |field| refuse((index, field)))?;
+            unchecked_result = unchecked_result.or(result.map(|field| (index, field)));
         }
         let mut nil = events.nil_answer();
         if is_absent_read(&event, events.symbols()) {
@@ -72,12 +84,15 @@ pub(super) fn judge(
     }
     needs::invocations(needs::of_object(question), &events.remarks(), &file, 1)?;
     let damage = events.torn().map(|torn| torn.to_string());
-    let ending = match (live.finish(), activity.why_vacuous().or(observed.why_vacuous())) {
+    let doubt = events.assumptions().doubt().or(activity.why_vacuous()).or(observed.why_vacuous());
+    let ending = match (live.finish(), doubt) {
         (Ending::Valid, Some(why)) => Ending::Unknown(why.to_owned()),
         (ending, _) => ending,
     };
     if matches!(ending, Ending::Invalid(_)) {
         refuse_completed_values(input, completions.as_ref())?;
+    } else {
+        unchecked_result.map_or(Ok(()), refuse)?;
     }
     let last_note = (silent_reads > 0 && matches!(ending, Ending::Valid)).then(|| {
         format!(

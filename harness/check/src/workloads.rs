@@ -8,7 +8,7 @@ use harness_config::claim;
 use harness_config::exit::Failure;
 use harness_run::verdict::judge::judge_workload;
 use harness_store::{RunDir, history_file};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use workloads::catalogue::Workload;
 use workloads::eventual::EVENTUAL;
 
@@ -20,6 +20,16 @@ pub(super) fn named_by(args: &CheckArgs) -> Option<&'static Workload> {
             workloads::catalogue::workload(if name == "cas-register" { "register" } else { name })
         }
         false => question::workloads_without_a_model().find(|it| it.name == name),
+    }
+}
+
+/// The history file of a stored run, or of a path.
+pub(super) fn history_of(args: &CheckArgs, input: &str) -> Result<PathBuf, Failure> {
+    match RunDir::find(&args.store.store, input) {
+        Ok(run) if !Path::new(input).is_file() && input != history_file::STANDARD_INPUT => {
+            run.history()
+        }
+        _ => history_file::locate(Path::new(input)),
     }
 }
 
@@ -37,10 +47,11 @@ pub(super) fn judge(
     }
     let model = claim::known(workload.interface, args.consistency.first().map(String::as_str))
         .map_err(Failure::Usage)?;
-    let file = match RunDir::find(&args.store.store, input) {
-        Ok(run) if !Path::new(input).is_file() => run.history()?,
-        _ => history_file::locate(Path::new(input))?,
-    };
+    if workload.uses_ranges() && [EVENTUAL, "convergence"].contains(&model) {
+        let problem = "needs the final state of a stored run: check the run without flags";
+        return Err(Failure::Usage(format!("--consistency {model} {problem}")));
+    }
+    let file = history_of(args, input)?;
     let loaded = history_file::load_within(&file, question::read_as(args), args.mem)?;
     let mut history = loaded.reading.history;
     history.take_unsaid_for_nil();

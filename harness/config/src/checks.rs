@@ -3,6 +3,7 @@
 
 use super::values::duration;
 use crate::terminal::suggest;
+use checkers_core::ranges::ATOMIC_SCANS;
 use regex::bytes::{Regex, RegexBuilder};
 use serde::{Deserialize, Serialize};
 use std::fmt;
@@ -21,6 +22,8 @@ recover-within=DURATION
     fail if an outage lasts longer than this while no fault is active
 majority=true
     a connected majority has to serve while the other nodes are away
+atomic-scans=true
+    a scan has to read all of its keys at one instant
 audit=false
     send no requests that only collect evidence, such as the baseline
 first-start=false
@@ -39,8 +42,9 @@ pub const FACT: &str = "checks";
 const NAMES: [&str; 7] =
     ["durability", "convergence", "crashes", "integrity", "progress", "recovery", "audit"];
 
-const OTHER_KEYS: [&str; 9] = [
+const OTHER_KEYS: [&str; 10] = [
     "all",
+    ATOMIC_SCANS,
     MAJORITY,
     FIRST_START,
     CHILD_EXITS,
@@ -138,6 +142,7 @@ pub struct Checks {
     relaxed: Vec<&'static str>,
     /// Nothing leaves it to the system.
     pub claims_majority: Option<bool>,
+    pub claims_atomic_scans: bool,
     pub converge_within: Duration,
     pub duplicates_within: Option<Duration>,
     pub recover_within: Option<Duration>,
@@ -151,6 +156,7 @@ impl Default for Checks {
         Self {
             relaxed,
             claims_majority: None,
+            claims_atomic_scans: false,
             converge_within: CONVERGE_WITHIN,
             duplicates_within: None,
             recover_within: None,
@@ -207,6 +213,9 @@ impl Checks {
                 let (key, is_on) = (key.as_str(), matches!(setting, CheckSetting::Enable(_)));
                 if key == MAJORITY || !is_on && ["all", "progress"].contains(&key) {
                     self.claims_majority = Some(is_on);
+                }
+                if key == ATOMIC_SCANS {
+                    self.claims_atomic_scans = is_on;
                 }
                 // A system that need not make progress need not recover either.
                 let is_meant = |name: &&str| {

@@ -125,9 +125,10 @@ fn a_violation_stands_only_if_no_unsupported_operation_may_explain_it() {
 #[test]
 fn a_write_has_the_value_that_the_server_completed() {
     let first = "ok|write|{:v 8}|{:v 8 :n 1}";
+    assert_check(&format!("{first}; ok|read|nil|{{:v 8}}"), "cas-register --ignore-field n", 0, "");
     for (rest, code) in [
         ("ok|read|nil|{:v 8 :n 1}", 0),
-        ("ok|read|nil|{:v 8}", 0),
+        ("ok|read|nil|{:v 8}", 64),
         ("ok|read|nil|{:v 8 :n 2}", 1),
         ("ok|write|{:v 9}|{:v 9 :n 2}; ok|read|nil|{:v 8 :n 1}", 1),
         ("info|write|{:v 9}|nil; ok|read|nil|{:v 9 :n 2}", 0),

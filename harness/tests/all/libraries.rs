@@ -70,3 +70,57 @@ fn the_crash_states_of_a_log_are_read_to_its_end() {
         assert_eq!(code, expected, "{mode}: {text}");
     }
 }
+
+#[test]
+fn each_planted_bug_of_deletes_scans_and_batches_is_found() {
+    let restart = ["--scenario=wait 8s; kill n1; heal; end", "--on=sim"];
+    let crash_states = ["--crash-states=300", "--time=1s", "--on=sim"];
+    for (bug, flags, expected, phrase) in [
+        ("none", &restart[..], 0, "VALID"),
+        ("none", &crash_states, 0, "VALID"),
+        ("resurrection", &restart, 1, "ok   write nil ("),
+        ("skip", &restart, 1, "(scan ["),
+        ("torn", &crash_states, 1, "a batch took effect only in part"),
+    ] {
+        let Some(directory) = example(|_| include_str!("../own/log_store.py").into()) else {
+            return;
+        };
+        let file = directory.path().join("tribunal.toml");
+        let system =
+            fs::read_to_string(&file).unwrap().replace("{data}", &format!("{{data}} {bug}"));
+        fs::write(&file, system + "\nfunctions = ['read', 'write', 'delete', 'scan', 'batch']")
+            .unwrap();
+        let command =
+            [&["run", "--seed=1", "--check=atomic-scans=true"], flags, &words(LOAD)].concat();
+        let (code, text) = tribunal(directory.path(), &command);
+        assert!(code == expected && text.contains(phrase), "{bug}: {text}");
+    }
+}
+
+#[test]
+fn the_model_of_the_guide_checks_runs_and_crash_states_but_no_stored_run() {
+    let guide = include_str!("../../../docs/guides/write-a-model.md");
+    let [workload, model] = ["toml", "python"].map(|it| code_lines(guide, it).join("\n"));
+    for (old, new, flag, expected) in [
+        ("extra", "extra", "--crash-states=30", 0),
+        ("extra", "off", "--crash-states=100", 1),
+        ("!= version", "> version", "--faults=none", 1),
+    ] {
+        let node = include_str!("../own/versioned_node.py").replace(old, new);
+        let Some(directory) = example(|_| node) else { return };
+        let [system, program] = ["tribunal.toml", "model.py"].map(|it| directory.path().join(it));
+        fs::write(&system, fs::read_to_string(&system).unwrap() + "\n" + &workload).unwrap();
+        fs::write(&program, &model).unwrap();
+        let command =
+            format!("run --on=sim --seed=1 --time=2s --check=first-start=false {flag} {LOAD}");
+        let (code, text) = tribunal(directory.path(), &words(&command));
+        assert!(
+            code == expected && (code == 0 || text.contains("in the state {")),
+            "{new}: {text}"
+        );
+        fs::write(&program, "open('executed', 'w')").unwrap();
+        assert_eq!(tribunal(directory.path(), &["check", "latest"]).0, expected);
+        assert_eq!(tribunal(directory.path(), &["report", "latest"]).0, 0);
+        assert!(!directory.path().join("executed").exists());
+    }
+}

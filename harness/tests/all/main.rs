@@ -18,6 +18,7 @@ mod hunt_results;
 mod kubernetes;
 mod laws;
 mod locks;
+mod model_programs;
 mod namesake;
 mod output;
 mod pairs;
@@ -31,6 +32,7 @@ mod suite;
 mod suite_clients;
 mod support;
 mod tour;
+mod unchecked_fields;
 mod workloads;
 mod your_system;
 

@@ -17,6 +17,9 @@ use test_support::prerequisite::{Prerequisite, require_command, require_path};
 /// The value of `{env:PASSWORD}`. Most of its characters have a meaning in a URL.
 const PASSWORD: &str = "open@sesame%41/?#:now";
 
+const RANGES: &str = "--workload ranges --check atomic-scans=true --faults none --rate 100 \
+    --time 3s --settle 100ms --op-timeout 5s";
+
 /// A copy of the descriptions of one system. Root runs PostgreSQL as another user, who may not be
 /// able to enter the repository.
 pub(crate) struct Descriptions(pub(crate) TempDir);
@@ -279,6 +282,23 @@ fn postgres_keeps_registers_across_crashes_and_the_total_of_accounts() {
 }
 
 #[test]
+fn the_built_in_clients_delete_scan_and_write_batches() {
+    for (system, file, is_installed, last_function) in [
+        ("etcd", "ranges.toml", require_etcd(), "scan"),
+        ("postgres", "registers.toml", require_postgres(), "scan"),
+        ("redis", "always.toml", require_redis(), "batch"),
+    ] {
+        if is_installed {
+            let descriptions = Descriptions::of(system);
+            descriptions.expect(0, file, RANGES);
+            let history =
+                fs::read_to_string(descriptions.0.path().join("store/latest/history.jsonl"));
+            assert!(history.unwrap().contains(&format!(r#""type":"ok","f":"{last_function}""#)));
+        }
+    }
+}
+
+#[test]
 fn zookeeper_is_linearizable_when_reads_sync_first() {
     if !require_zookeeper() {
         return;
@@ -288,6 +308,7 @@ fn zookeeper_is_linearizable_when_reads_sync_first() {
     zookeeper.write("faults.txt", "wait 3s; kill any; wait 1s; heal; wait 4s; end");
     let flags = "--ask fixed --clients 6 --rate 100 --scenario faults.txt --time 5m";
     zookeeper.expect(0, "sync.toml", flags);
+    zookeeper.expect(0, "sync.toml", RANGES);
 }
 
 #[test]
@@ -355,5 +376,8 @@ fn the_mysql_client_finds_what_each_isolation_level_of_mariadb_allows() {
             &file.replace("nodes = 1", &format!("nodes = 1\nserves = {serves:?}")),
         );
         mariadb.expect(0, "other.toml", &format!("{load} --rate 200 --time 2s"));
+        if serves == "kv" {
+            mariadb.expect(0, "other.toml", RANGES);
+        }
     }
 }

@@ -15,6 +15,7 @@ use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD as BASE64;
 use checkers_core::history::{Datum, Op, Outcome};
 use checkers_core::integrity;
+use checkers_core::ranges::{DELETE, SCAN};
 use serde_json::Value;
 use std::time::Duration;
 use targets_core::interfaces::{Answer, Interface};
@@ -82,7 +83,7 @@ impl Table {
             Meaning::Open => return silence(interface, op, describe_status(status, &text)),
             Meaning::Unreadable => return unreadable(interface, op, &text),
         };
-        if !shape::has_result(op.f) && interface != Interface::Commands {
+        if (!shape::has_result(op.f) || op.f == DELETE) && interface != Interface::Commands {
             return Outcome::Ok(op.value.clone());
         }
         let given =
@@ -275,7 +276,9 @@ pub(super) fn oversized(interface: Interface, op: &Op, beginning: &str) -> Outco
 pub fn silence(interface: Interface, op: &Op, why: String) -> Outcome {
     match interface.request(op) {
         Some(request) => request.silence(why),
-        None if interface == Interface::Kv && checkers_core::watch::READS.contains(&op.f) => {
+        None if interface == Interface::Kv
+            && (op.f == SCAN || checkers_core::watch::READS.contains(&op.f)) =>
+        {
             Outcome::Fail(why.into())
         }
         None => Outcome::Info(why.into()),

@@ -178,6 +178,9 @@ pub(super) const OPERATIONS: &[&str] = &[
     "transfer",
     "broadcast",
     "submit",
+    "delete",
+    "scan",
+    "batch",
 ];
 
 /// How much transactions may see of each other, in the words of the SQL standard.

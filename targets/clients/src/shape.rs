@@ -3,6 +3,7 @@
 //! Workloads write only integers, which many servers return as text. Where a collection is
 //! expected, `null` is the empty one, because that is how Go encodes it.
 
+use checkers_core::ranges::{BATCH, SCAN};
 use checkers_core::watch::{COMPACT, DELETE, GET, GRANT, KEEP_ALIVE, PUT, REVISION, WATCH};
 use serde_json::{Map, Value, json};
 use targets_core::interfaces::Interface;
@@ -23,6 +24,7 @@ pub(super) fn has_result(f: &str) -> bool {
         "vote",
         "broadcast",
         COMPACT,
+        BATCH,
     ]
     .contains(&f)
 }
@@ -30,7 +32,7 @@ pub(super) fn has_result(f: &str) -> bool {
 /// Whether a correct result can be of any length.
 pub(super) fn is_collection(interface: Interface, f: &str) -> bool {
     let reads_all = matches!(interface, Interface::Set | Interface::Broadcast | Interface::Bank);
-    matches!(f, "txn" | "poll" | WATCH) || (reads_all && f == "read")
+    matches!(f, "txn" | "poll" | SCAN | WATCH) || (reads_all && f == "read")
 }
 
 /// Checks the result of a function.
@@ -47,7 +49,7 @@ pub(super) fn check<'a>(interface: Interface, f: &str, value: &'a Value) -> Chec
         (_, GET) => version(value),
         (_, WATCH) => list(value, version),
         (_, "generate") => id(value),
-        (_, "poll") => list(value, pair),
+        (_, "poll" | SCAN) => list(value, pair),
         (_, "acquire") => pair(value),
         (_, "decide" | "outcome") => decision(value),
         (_, "txn") if value.is_array() => list(value, txn_step),

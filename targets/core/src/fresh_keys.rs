@@ -31,6 +31,7 @@ impl FreshKeys {
     fn moved(&self, key: Option<i64>, value: &Datum, by: i64) -> (Option<i64>, Datum) {
         match self.interface {
             Interface::Txn | Interface::Commit | Interface::Topic => {}
+            Interface::Kv if key.is_none() => {}
             Interface::Broadcast => return (key, moved_messages(value, by)),
             _ => return (key.map(|key| key + by), value.clone()),
         }
@@ -44,7 +45,7 @@ impl FreshKeys {
                 *number = Value::from(known + by);
             }
         } else {
-            self.interface.rename_keys(&mut key, &mut json, &mut |key, _| key + by);
+            self.interface.rename_keys(&mut key, &mut json, &mut |key, _| key.saturating_add(by));
         }
         if self.interface == Interface::Topic {
             move_polled(&mut json, by);
@@ -85,7 +86,10 @@ impl Client for FreshKeys {
     async fn invoke(&mut self, node: NodeId, op: &Op) -> Outcome {
         let (key, value) = self.moved(op.key, &op.value, self.first);
         match self.client.invoke(node, &Op { f: op.f, key, value }).await {
-            Outcome::Ok(result) => Outcome::Ok(self.moved(None, &result, -self.first).1),
+            // The result of a register has no keys.
+            Outcome::Ok(result) if self.interface != Interface::Kv || key.is_none() => {
+                Outcome::Ok(self.moved(None, &result, -self.first).1)
+            }
             other => other,
         }
     }
@@ -115,6 +119,8 @@ mod tests {
     fn a_system_is_asked_for_other_keys_than_the_history_names() {
         for (interface, f, key, value, asked) in [
             (Interface::Kv, "write", Some(3), "7", "Some(1003) 7"),
+            (Interface::Kv, "scan", None, "[1,3]", "None [1001,1003]"),
+            (Interface::Kv, "batch", None, "[[1,7],[2,null]]", "None [[1001,7],[1002,null]]"),
             (Interface::Kv, "cas", Some(0), "[1,2]", "Some(1000) [1,2]"),
             (
                 Interface::Txn,

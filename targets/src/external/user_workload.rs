@@ -20,6 +20,12 @@ pub struct UserWorkload {
     /// Reads the operations on its standard input, and prints its verdict.
     #[serde(default)]
     pub checker: Command,
+    /// A model program, against which the operations have to be linearizable.
+    #[serde(default, skip_serializing_if = "Command::is_missing")]
+    pub model: Command,
+    /// A JSON pointer to the revision in a result. That order is tried first.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub order: Option<String>,
     /// By name.
     pub operations: BTreeMap<String, UserOperation>,
 }
@@ -41,6 +47,12 @@ pub struct UserOperation {
     /// Whether it is also done after the faults are healed.
     #[serde(rename = "final", skip_serializing_if = "std::ops::Not::not")]
     pub is_final: bool,
+    /// Whether it gets one of the workload's keys.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub keyed: bool,
+    /// JSON pointers into its result, by the names under which other arguments use those parts.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub saves: BTreeMap<String, String>,
     #[serde(skip_serializing_if = "Option::is_none")]
     send: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -73,12 +85,26 @@ impl UserOperation {
 }
 
 impl UserWorkload {
+    /// With a model, the read-only operations are final unless others are declared so.
+    fn is_final(&self, operation: &UserOperation) -> bool {
+        operation.is_final
+            || operation.read_only
+                && !self.model.is_missing()
+                && self.operations.values().all(|it| !it.is_final)
+    }
+
+    #[doc(hidden)]
+    pub fn has_final(&self) -> bool {
+        self.operations.values().any(|it| self.is_final(it))
+    }
+
     /// The value of [`OPERATIONS_OPTION`]: what a generator has to know.
     pub fn option(&self) -> String {
         let generated = |(name, it): (&String, &UserOperation)| {
             (
                 name.clone(),
                 UserOperation {
+                    is_final: self.is_final(it),
                     send: None,
                     body: None,
                     ok: None,
@@ -96,6 +122,18 @@ impl UserWorkload {
         if !self.checker.is_missing() {
             self.checker.words().map_err(|error| format!("[workload] checker: {error}"))?;
         }
+        if !self.model.is_missing() {
+            self.model.words().map_err(|error| format!("[workload] model: {error}"))?;
+        } else if self.order.is_some() {
+            return Err("[workload] order needs a model".into());
+        }
+        let mut pointers =
+            self.operations.values().flat_map(|it| it.saves.values()).chain(&self.order);
+        if let Some(wrong) = pointers.find(|it| !it.is_empty() && !it.starts_with('/')) {
+            return Err(
+                format!("[workload] {wrong:?} is not a JSON pointer; write \"/{wrong}\"").into()
+            );
+        }
         if self.operations.values().all(|operation| operation.weight == Some(0)) {
             return Err("[workload] needs an operation with a weight above 0".into());
         }
@@ -111,6 +149,16 @@ impl UserWorkload {
                     Err("expected a name of letters, digits, '-' and '_'".into())
                 }
                 Some(_) if speaks_lines => Err("send applies only to the http client".into()),
+                Some(_)
+                    if !operation.keyed
+                        && operation
+                            .send
+                            .iter()
+                            .chain(&operation.body)
+                            .any(|it| it.contains("{key}")) =>
+                {
+                    Err("{key} needs keyed = true".into())
+                }
                 Some(request) => request.check(),
                 None if !operation.headers.is_empty() => Err("headers needs send".into()),
                 None if speaks_lines => Ok(()),

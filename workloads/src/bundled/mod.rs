@@ -28,6 +28,7 @@ workloads! {
     register
     monotonic
     watch
+    ranges
     list_append
     rw_register
     long_fork

@@ -59,6 +59,8 @@ pub struct History {
     unsaid_is_unknown: bool,
     /// The first event that its file marks as part of a final read.
     final_from: Option<u32>,
+    #[doc(hidden)]
+    pub assumptions: import::fields::Assumptions,
     /// What follows from all events, noted while they were read or once somebody has asked.
     paired: OnceLock<paired::Paired>,
     model: OnceLock<Box<model::RunModel>>,

@@ -28,6 +28,9 @@ use std::sync::atomic::AtomicBool;
 /// Evidence of more operations than this is tried again as a window.
 pub(super) const OPS_WANTED: usize = 12;
 
+/// A longer prefix may be tried as a window first.
+const LONG_PREFIX_OPS: usize = 200;
+
 /// What one of the larger searches may explore.
 const CONFIGURATIONS_PER_SEARCH_MAX: u64 = 200_000;
 
@@ -60,7 +63,11 @@ impl Reducer<'_> {
             Some(dead_end) => self.prefix(&whole, dead_end.event),
             None => self.shortest_prefix(&whole),
         };
-        let mut best = self.reduce(prefix.clone());
+        // Without groups, a long prefix keeps all of its writes, so reducing it would only use up
+        // what the windows need.
+        let is_long = prefix.pieces.len() > LONG_PREFIX_OPS
+            && prefix.pieces.iter().all(|piece| self.subject.group(piece.at).is_none());
+        let mut best = if is_long { prefix.clone() } else { self.reduce(prefix.clone()) };
         for (cut, states) in windows(dead_end.map_or_else(Cuts::new, |dead_end| dead_end.cuts)) {
             if best.pieces.len() <= OPS_WANTED || self.is_over() {
                 break;
@@ -73,7 +80,7 @@ impl Reducer<'_> {
                 }
             }
         }
-        best
+        if is_long && best.since.is_none() { self.reduce(best) } else { best }
     }
 
     /// What the model's procedure names, if that is a contradiction; else what it leads to.

@@ -14,6 +14,10 @@
 //! that returns first is tried, and of equal indeterminate ones the first invoked; indeterminate
 //! operations are tried last, and only where they change the state.
 
+mod guided;
+
+pub(crate) use guided::Hint;
+
 use super::super::engine::{Engine, Found, Limits, NEVER, Outcome};
 use super::super::intern::Interner;
 use super::super::model::Timed;
@@ -48,7 +52,10 @@ enum Placed {
 #[derive(Clone, Copy, Debug)]
 struct Move {
     placed: Placed,
-    state: StateId,
+    /// Nothing until the move is tried: most never are, and a model may be slow.
+    state: Option<StateId>,
+    /// What a guided search may still spend after it.
+    credit: u32,
 }
 
 /// A configuration on the path, with how to go back from it.
@@ -91,6 +98,7 @@ pub(super) struct Depth<'a> {
     /// By class: where it stands among the candidates, valid while its stamp is the current one.
     best: Vec<(u64, u32)>,
     stamp: u64,
+    guide: Option<guided::Guide<'a>>,
 }
 
 impl<'a> Depth<'a> {
@@ -137,6 +145,7 @@ impl<'a> Depth<'a> {
             candidates: Vec::new(),
             best: vec![(0, 0); classes],
             stamp: 0,
+            guide: None,
         }
     }
 
@@ -150,7 +159,10 @@ impl<'a> Depth<'a> {
         };
         for state in std::mem::take(&mut self.initial) {
             self.state = state;
-            found.outcome = self.descend(limits, &mut found);
+            let (goal, mut frames) = (self.required.len(), Vec::new());
+            found.outcome = self.descend(goal, 0, &mut frames, limits, &mut found.configurations);
+            found.order =
+                (limits.order && found.outcome == Outcome::Legal).then(|| self.order(&frames));
             if found.outcome != Outcome::Illegal {
                 break;
             }
@@ -158,49 +170,72 @@ impl<'a> Depth<'a> {
         found
     }
 
-    fn descend(&mut self, limits: &Limits<'_>, found: &mut Found) -> Outcome {
-        let mut frames: Vec<Frame> = Vec::new();
+    /// Searches until `goal` operations are placed, and leaves the way there in `frames`.
+    fn descend(
+        &mut self,
+        goal: usize,
+        mut credit: u32,
+        frames: &mut Vec<Frame>,
+        limits: &Limits<'_>,
+        configurations: &mut u64,
+    ) -> Outcome {
         let mut placed_max = 0;
         let mut entered = Frame {
             moves_from: 0,
             by: None,
             state_before: self.state,
-            used_before: 0,
-            high_before: 0,
+            used_before: self.used,
+            high_before: self.high,
         };
         loop {
             placed_max = placed_max.max(self.placed_count);
-            if self.placed_count == self.required.len() {
+            if self.placed_count == goal {
                 frames.push(entered);
-                found.order = limits.order.then(|| self.order(&frames));
                 return Outcome::Legal;
             }
             let frames_bytes = frames.capacity() * size_of::<Frame>();
-            let over = found.configurations >= limits.configurations_max
+            let over = *configurations >= limits.configurations_max
                 || self.bytes() + frames_bytes as u64 > limits.bytes_max;
             if over || limits.stopped() {
                 return Outcome::Spent { placed: placed_max };
             }
-            found.configurations += 1;
+            *configurations += 1;
             entered.moves_from = self.moves.len();
             frames.push(entered);
-            self.expand();
-            loop {
+            self.expand(credit);
+            (entered, credit) = loop {
                 let Some(frame) = frames.last() else { return Outcome::Illegal };
-                if self.moves.len() > frame.moves_from {
-                    break;
+                if self.moves.len() == frame.moves_from {
+                    self.undo(frame);
+                    frames.pop();
+                    continue;
                 }
-                self.undo(frame);
-                frames.pop();
+                let next = self.moves.pop().expect("the frame has moves left");
+                match next.state {
+                    Some(state) => break (self.play(next.placed, state), next.credit),
+                    None => self.offer_targets(next),
+                }
+            };
+        }
+    }
+
+    /// Replaces a move by one for each state that it can lead to.
+    fn offer_targets(&mut self, next: Move) {
+        let (class, must_change) = match next.placed {
+            Placed::Required(at) => (self.required[at as usize].class, false),
+            Placed::Optional(number) => (self.optional[number as usize].class, true),
+        };
+        for target in self.table.step(self.numbers, self.state, class).range() {
+            let state = self.table.target(target);
+            if !must_change || state != self.state {
+                self.moves.push(Move { state: Some(state), ..next });
             }
-            let next = self.moves.pop().expect("the frame has moves left");
-            entered = self.play(next);
         }
     }
 
     /// Puts the moves of a configuration that was never seen on the stack, the most promising one
     /// last.
-    fn expand(&mut self) {
+    fn expand(&mut self, credit: u32) {
         self.stamp += 1;
         self.candidates.clear();
         let n = self.required.len() as u32;
@@ -213,7 +248,11 @@ impl<'a> Depth<'a> {
                 self.offer(at, class, ret);
             } else if self.table.fits(self.numbers, self.state, class) {
                 // Nothing to remember: the configuration has this one successor only.
-                self.moves.push(Move { placed: Placed::Required(at), state: self.state });
+                self.moves.push(Move {
+                    placed: Placed::Required(at),
+                    state: Some(self.state),
+                    credit,
+                });
                 return;
             }
             at = self.next[at as usize];
@@ -221,16 +260,15 @@ impl<'a> Depth<'a> {
         if !self.first_visit() {
             return;
         }
-        self.offer_optional(bound);
+        if self.guide.is_some() {
+            self.offer_guided(bound, credit);
+        } else {
+            self.offer_optional(bound);
+        }
         let required = &self.required;
         self.candidates.sort_unstable_by_key(|at| std::cmp::Reverse(required[*at as usize].ret));
-        for &at in &self.candidates {
-            let class = required[at as usize].class;
-            for target in self.table.step(self.numbers, self.state, class).range() {
-                let state = self.table.target(target);
-                self.moves.push(Move { placed: Placed::Required(at), state });
-            }
-        }
+        let to_move = |at: &u32| Move { placed: Placed::Required(*at), state: None, credit };
+        self.moves.extend(self.candidates.iter().map(to_move));
     }
 
     fn offer(&mut self, at: u32, class: ClassId, ret: u32) {
@@ -246,14 +284,8 @@ impl<'a> Depth<'a> {
     fn offer_optional(&mut self, bound: u32) {
         for (number, optional) in (0..).zip(&self.optional) {
             let spent = self.table.spent(self.used, optional.class) as usize;
-            if optional.invokes.get(spent).is_none_or(|invoke| *invoke > bound) {
-                continue;
-            }
-            for target in self.table.step(self.numbers, self.state, optional.class).range() {
-                let state = self.table.target(target);
-                if state != self.state {
-                    self.moves.push(Move { placed: Placed::Optional(number), state });
-                }
+            if optional.invokes.get(spent).is_some_and(|invoke| *invoke <= bound) {
+                self.moves.push(Move { placed: Placed::Optional(number), state: None, credit: 0 });
             }
         }
     }
@@ -273,16 +305,16 @@ impl<'a> Depth<'a> {
     }
 
     /// Places an operation; gives the way back.
-    fn play(&mut self, next: Move) -> Frame {
+    fn play(&mut self, placed: Placed, state: StateId) -> Frame {
         let frame = Frame {
             moves_from: 0,
-            by: Some(next.placed),
+            by: Some(placed),
             state_before: self.state,
             used_before: self.used,
             high_before: self.high,
         };
-        self.state = next.state;
-        match next.placed {
+        self.state = state;
+        match placed {
             Placed::Optional(number) => {
                 let class = self.optional[number as usize].class;
                 self.used = self.table.spend(self.used, class);

@@ -24,6 +24,7 @@ use super::model::{Model, Part, Timed};
 use super::numbers::{self, Numbered, Numbers};
 use checkers_core::nearly_sorted::NearlySorted;
 use depth::Depth;
+pub(super) use depth::Hint;
 pub(super) use front::{Exhausted, Frontier};
 
 /// What the depth-first search may look at in its first turn: a legal history that it is lucky with
@@ -35,6 +36,9 @@ const CONFIGURATIONS_PER_OP: u64 = 20;
 /// that all turns together cost a third more than the last one.
 const GROWTH: u64 = 4;
 
+/// A guided turn gets half a share more for each indeterminate operation, up to so many.
+const WEIGHED_OPERATIONS_MAX: usize = 30;
+
 /// Decides whether there is an order that begins in one of these states.
 pub(super) fn search<M: Model>(
     model: &M,
@@ -42,15 +46,53 @@ pub(super) fn search<M: Model>(
     initial: &[M::State],
     limits: &Limits<'_>,
 ) -> Found {
-    take_turns(&mut Numbered::new(model, part, initial), &numbers::times(part), limits)
+    take_turns(&mut Numbered::new(model, part, initial), &numbers::times(part), &[], limits)
+}
+
+/// The same from the initial state, with a hint for each operation.
+pub(super) fn search_with_hints<M: Model>(
+    model: &M,
+    part: &Part<M::Op>,
+    hints: &[Hint],
+    limits: &Limits<'_>,
+) -> Found {
+    let initial = [model.initial()];
+    take_turns(&mut Numbered::new(model, part, &initial), &numbers::times(part), hints, limits)
 }
 
 /// The two searches take turns: neither is always the better one, and nobody can tell beforehand.
-fn take_turns(numbers: &mut dyn Numbers, ops: &[Timed<()>], limits: &Limits<'_>) -> Found {
+fn take_turns(
+    numbers: &mut dyn Numbers,
+    ops: &[Timed<()>],
+    hints: &[Hint],
+    limits: &Limits<'_>,
+) -> Found {
     let mut share = CONFIGURATIONS_MIN + CONFIGURATIONS_PER_OP * ops.len() as u64;
     let mut configurations = 0;
     let mut placed_max = 0;
+    // Each indeterminate operation makes the exact searches less likely to finish.
+    let weight = 1 + ops.iter().filter(|it| it.is_optional()).take(WEIGHED_OPERATIONS_MAX).count()
+        as u64
+        / 2;
+    // The revisions may be misleading.
+    let unordered = Vec::from_iter(hints.iter().map(|it| Hint { revision: None, ..it.clone() }));
+    let has_revisions = hints.iter().any(|it| it.revision.is_some());
     loop {
+        let guides = [
+            has_revisions.then_some((hints, 1)),
+            (weight > 1 && !hints.is_empty()).then_some((&unordered[..], weight)),
+        ];
+        for (hints, weight) in guides.into_iter().flatten() {
+            let left = limits.configurations_max - configurations;
+            let turn_max = share.saturating_mul(weight).min(left / GROWTH);
+            let turn = Limits { configurations_max: turn_max, ..*limits };
+            let found = Depth::new(numbers, ops).search_guided(hints, &turn);
+            configurations += found.configurations;
+            let Outcome::Spent { placed } = found.outcome else {
+                return Found { configurations, ..found };
+            };
+            placed_max = placed_max.max(placed);
+        }
         let mut starved = true;
         for engine in [Engine::Search, Engine::Frontier] {
             let left = limits.configurations_max - configurations;

@@ -20,6 +20,10 @@ pub(super) fn misfit(kind: Kind, question: &str, answer: &str) -> Option<String>
     }
     let [asked, answered] = [question, answer].map(|text| serde_json::from_str::<Json>(text).ok());
     let (asked, answered) = (asked?, answered?);
+    // A word only says what kind of transaction follows.
+    if steps(&asked).is_none() && !asked.is_string() {
+        return Some(format!("invoked with {question:.80}, which has no micro-operations"));
+    }
     let (asked, answered) = (steps(&asked)?, steps(&answered)?);
     let same = |(one, other): (&Json, &Json)| step(one) == step(other);
     if asked.is_empty() {

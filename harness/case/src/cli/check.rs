@@ -14,8 +14,8 @@ pub struct CheckArgs {
     /// store directories, or stored runs (a name, a path, "latest"); - for standard input
     #[arg(required = true)]
     pub inputs: Vec<String>,
-    /// Data model of the history (tribunal list models) [default: the model of a stored run;
-    /// cas-register for files]
+    /// Data model of the history (tribunal list models), or a model program, such as
+    /// 'python3 model.py' or ./model [default: the model of a stored run; cas-register for files]
     #[arg(short, long)]
     pub model: Option<String>,
     /// Consistency model to check. For an object: linearizable, sequential, causal, pram,

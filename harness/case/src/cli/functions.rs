@@ -1,10 +1,10 @@
-//! The flags of `tribunal check` that rename or ignore the functions of a history.
+//! The flags of `tribunal check` about the functions and the fields of a history.
 
 use clap::Args;
 
 /// They stand beside the released `CheckArgs`, which cannot grow.
 #[derive(Clone, Debug, Default, Args)]
-#[command(next_help_heading = "Function names")]
+#[command(next_help_heading = "Functions and fields")]
 pub struct FunctionArgs {
     /// Check operations of the function FROM as the model's function TO; may be repeated
     #[arg(long, value_name = "FROM=TO", value_parser = mapping)]
@@ -13,6 +13,13 @@ pub struct FunctionArgs {
     /// Skip operations of this function, which must not affect the model; may be repeated
     #[arg(long, value_name = "NAME", value_delimiter = ',', conflicts_with = "stream")]
     ignore_function: Vec<String>,
+    /// Accept a field that the model does not check: NAME or FUNCTION.NAME, where NAME may also be
+    /// `argument` or `result`; may be repeated
+    #[arg(long, value_name = "NAME", value_delimiter = ',')]
+    pub ignore_field: Vec<String>,
+    /// For a model program: a JSON pointer to the revision in a result. That order is tried first
+    #[arg(long, value_name = "POINTER", value_parser = pointer)]
+    pub order: Option<String>,
 }
 
 impl FunctionArgs {
@@ -35,4 +42,12 @@ struct BadMapping;
 fn mapping(text: &str) -> Result<(String, String), BadMapping> {
     let names = text.split_once('=').filter(|(from, to)| !from.is_empty() && !to.is_empty());
     names.map(|(from, to)| (from.to_owned(), to.to_owned())).ok_or(BadMapping)
+}
+
+#[derive(Debug, thiserror::Error)]
+#[error("expected a JSON pointer, such as /revision")]
+struct BadPointer;
+
+fn pointer(text: &str) -> Result<String, BadPointer> {
+    (text.is_empty() || text.starts_with('/')).then(|| text.to_owned()).ok_or(BadPointer)
 }

@@ -244,16 +244,21 @@ impl Types {
     }
 
     fn workload(&self) -> Value {
-        let Self { any, switch, number, command, .. } = self;
+        let Self { any, switch, number, command, text, .. } = self;
+        let pointers = named(text);
         let own = [
             ("weight", number, "The relative frequency of the operation"),
             ("value", any, "The argument; \"1..9\", \"unique\" and one-of generate values"),
             ("read-only", switch, "Whether the operation is read-only"),
             ("final", switch, "Whether the operation also runs after the faults are healed"),
+            ("keyed", switch, "Whether the operation gets one of the workload's keys"),
+            ("saves", &pointers, "JSON pointers to parts of the result, for other arguments"),
         ];
         let operations = named(&table(&[&own[..], &self.request()].concat()));
         table(&[
             ("checker", command, "The program that checks the operations"),
+            ("model", command, "The model program against which the operations are checked"),
+            ("order", text, "A JSON pointer to the revision in a result, as a hint for the search"),
             ("operations", &operations, "The operations, by name"),
         ])
     }
@@ -281,6 +286,7 @@ impl Types {
         let others = [
             ("audit", switch, "If false, no requests are sent only to collect evidence"),
             ("majority", switch, "If true, a connected majority of the nodes has to serve"),
+            ("atomic-scans", switch, "If true, a scan has to read its keys at one instant"),
             ("first-start", switch, "If false, crash states leave out the first start"),
             ("child-exits", switch, "If false, a lost exit status of a child is accepted"),
             ("duplicates-within", text, "How long a complete listing of effects is watched"),

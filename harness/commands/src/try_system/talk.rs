@@ -4,6 +4,7 @@
 use super::findings::Findings;
 use checkers_core::history::{Datum, Op, Outcome};
 use checkers_core::integrity::is_unreadable;
+use checkers_core::ranges::{Entry, RangeRequest, SCAN, entries};
 use harness_case::TestCase;
 use harness_config::exit::Failure;
 use harness_config::terminal::screen::{harmless, harmless_sentence, say};
@@ -46,6 +47,9 @@ const KEY: i64 = 1;
 
 /// A value with which every comparison must fail.
 const NEVER_WRITTEN: i64 = 999;
+
+/// The value of the keys that are scanned.
+const RANGE_VALUE: i64 = 77;
 
 /// What is asked of every node: something that changes, and something that shows it.
 fn questions(interface: Interface, node: NodeId) -> Vec<Op> {
@@ -92,6 +96,7 @@ pub(super) struct Talk<'a> {
     nodes: u8,
     /// Whether the consistency model forbids stale reads.
     is_strict: bool,
+    uses_ranges: bool,
     user_operations: Option<UserOperations>,
     /// The first value, if the workload submits values.
     submission: Option<i64>,
@@ -136,6 +141,7 @@ impl<'a> Talk<'a> {
             interface,
             nodes: request.client_nodes(),
             is_strict: request.claim == "linearizable",
+            uses_ranges: asks.flags().contains(&("workload", checkers_core::ranges::CHECKER)),
             user_operations: UserOperations::of(&request.settings()).ok(),
             submission: super::queries::first_value(request, deployment),
             stream: request.seed.stream("try"),
@@ -191,6 +197,14 @@ impl<'a> Talk<'a> {
             key: None,
             value,
         }));
+        if self.uses_ranges {
+            let write = |key| Op { f: "write", key: Some(key), value: Datum::Int(RANGE_VALUE) };
+            let batch = RangeRequest::Batch(vec![(3, Some(RANGE_VALUE)), (4, Some(RANGE_VALUE))]);
+            // The second delete finds no key, and has to succeed all the same.
+            let others =
+                [batch, RangeRequest::Scan(2, 4), RangeRequest::Delete(2), RangeRequest::Delete(2)];
+            ops.extend((2..5).map(write).chain(others.iter().map(RangeRequest::op)));
+        }
         ops.retain(|op| self.asks.has(op.f));
         ops
     }
@@ -289,7 +303,7 @@ impl<'a> Talk<'a> {
             say(&format!("\n{node}  --> {}\n    <-- {}", shown(sent), shown(heard)));
         }
         let stored = match (self.interface, op.f, &op.value) {
-            (Interface::Kv, "write", value) => Some(value.clone()),
+            (Interface::Kv, "write", value) if op.key == Some(KEY) => Some(value.clone()),
             (Interface::Kv, "cas", Datum::Pair(_, to)) => Some(Datum::Int(*to)),
             _ => None,
         };
@@ -308,6 +322,13 @@ impl<'a> Talk<'a> {
                 if op.f == "cas" && matches!(op.value, Datum::Pair(NEVER_WRITTEN, _)) {
                     let cause = "cas succeeds although the key holds another value: its request does \
                                  not compare, or `ok` also matches the response to a failed comparison";
+                    self.findings.add(node, cause, None);
+                }
+                let is_misplaced =
+                    |all: Vec<Entry>| all.iter().any(|it| it.0 > 3) || !all.is_sorted();
+                if self.uses_ranges && op.f == SCAN && entries(found).is_some_and(is_misplaced) {
+                    let cause =
+                        "scan has to return its keys in ascending order, without the upper bound";
                     self.findings.add(node, cause, None);
                 }
                 self.done.push(op.f);

@@ -1,9 +1,12 @@
-//! Runs the checker of `[workload]` on the operations of a run, and records its verdict.
+//! Runs the model and the checker of `[workload]` on a run, and records their verdicts.
 
 use super::late_notes;
+use crate::model_processes::command_in;
 use crate::runner::Recorded;
+use crate::verdict::user_model::UserModel;
 use checkers::user_checker::{CheckerResult, operations};
 use checkers_core::history::History;
+use checkers_core::service::Record;
 use harness_case::TestCase;
 use harness_store::RunDir;
 use serde_json::value::RawValue;
@@ -11,7 +14,7 @@ use std::collections::BTreeMap;
 use std::fs::File;
 use std::io::{self, BufWriter, Read, Write};
 use std::path::Path;
-use std::process::{Command, ExitStatus, Stdio};
+use std::process::{ExitStatus, Stdio};
 use std::sync::mpsc::{Sender, channel};
 use std::time::{Duration, Instant};
 use targets_core::secrets::copy_masked;
@@ -49,8 +52,10 @@ pub(super) fn record(
     case: &TestCase,
     run: &RunDir,
     recorded: &mut Recorded,
-    cancelled: &dyn Fn() -> bool,
+    cancelled: &(dyn Fn() -> bool + Sync),
 ) {
+    let result = UserModel::of(case).map(|mut it| it.check(&recorded.history, cancelled));
+    late_notes::append(run, recorded, result.as_slice(), Record::to_event);
     let Some(config) = case.description() else { return };
     let Some(workload) = &config.description.workload else { return };
     if case.is_exec() || workload.checker.is_missing() {
@@ -75,18 +80,15 @@ fn check(
     let mut input = BufWriter::new(File::create(run.file(INPUT))?);
     operations(history).try_for_each(|operation| writeln!(input, "{operation}"))?;
     input.flush()?;
-    let (program, arguments) =
-        words.split_first().ok_or(io::Error::from(io::ErrorKind::NotFound))?;
-    let mut command =
-        Command::new(if program.contains('/') { directory.join(program) } else { program.into() });
-    command.args(arguments).current_dir(directory).stdin(File::open(run.file(INPUT))?);
+    let mut command = command_in(directory, words)?;
+    command.stdin(File::open(run.file(INPUT))?);
     let (sender, copies) = channel();
     command
         .stdout(capture(&run.file(OUTPUT), sender.clone())?)
         .stderr(capture(&run.file(LOG), sender)?);
     let child = command
         .spawn()
-        .map_err(|error| io::Error::new(error.kind(), format!("{program}: {error}")));
+        .map_err(|error| io::Error::new(error.kind(), format!("{}: {error}", words[0])));
     // It holds the writing ends of the pipes.
     drop(command);
     let (mut child, began) = (child?, Instant::now());

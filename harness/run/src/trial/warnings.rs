@@ -6,6 +6,7 @@
 use super::{assertions, by_reason, planned_names};
 use crate::runner::Recorded;
 use crate::verdict::fault_coverage::FaultCoverage;
+use crate::verdict::records::ModelResult;
 use crate::verdict::watch::Watch;
 use checkers::logins::Rejection;
 use checkers::recovery::{Capability, Probes};
@@ -213,6 +214,9 @@ pub(super) fn of_history(
             found.warn(reason, [text]);
         }
     }
+    let of_model = ModelResult::all_in(history).last();
+    let lenient = of_model.and_then(|(_, it)| checkers_linearizable::program::warning(&it.0));
+    found.warn(Reason::LenientModel, lenient);
     found.note(Reason::SettingIgnored, unsupported_sql_forms(history));
     match Rejection::lasting(history) {
         Some(rejection) => found.warn(Reason::CredentialsRejected, [rejection.describe()]),

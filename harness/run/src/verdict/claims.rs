@@ -73,6 +73,10 @@ pub(super) const MODEL_CHECKERS: &[CheckerInfo] = &[
         name: "watch",
         about: "watches deliver each change once and in order; revisions and leases hold",
     },
+    CheckerInfo {
+        name: checkers_core::ranges::CHECKER,
+        about: "scans are sorted and within their bounds; batches are atomic, and so are scans with `atomic-scans`",
+    },
     CheckerInfo { name: "exec", about: "the command of `tribunal exec` succeeds" },
 ];
 
@@ -98,7 +102,15 @@ pub struct RunClaims<'a> {
 
 pub(super) fn served_functions(claims: &RunClaims<'_>) -> Vec<&'static str> {
     let unserved = &claims.settings.unserved;
-    claims.workload.functions.iter().copied().filter(|f| !unserved.contains(f)).collect()
+    // Among so many other functions, a short run may have no compare-and-set that matches.
+    let is_rare = |f: &str| f == "cas" && claims.workload.uses_ranges();
+    claims
+        .workload
+        .functions
+        .iter()
+        .copied()
+        .filter(|f| !unserved.contains(f) && !is_rare(f))
+        .collect()
 }
 
 /// `a linearizable`, `an atomic`.

@@ -83,7 +83,8 @@ fn claims_of<'a>(case: &TestCase, settings: &'a Settings) -> RunClaims<'a> {
     }
 }
 
-fn merged(judgements: Vec<Judgement>, stats: Stats) -> HistoryVerdict {
+/// The verdict of at least one judgement.
+pub fn merged(judgements: Vec<Judgement>, stats: Stats) -> HistoryVerdict {
     let verdict = decisive(&judgements).expect("there is at least one judgement").verdict.clone();
     HistoryVerdict { verdict, judgements, stats }
 }
@@ -329,7 +330,8 @@ pub fn judge_in_memory(case: &TestCase, history: &History) -> HistoryVerdict {
     merged(run.judge(&|check| check(&Budget::default())), stats::stats(history))
 }
 
-fn judge_within(
+/// Runs a check with a time limit.
+pub fn judge_within(
     spend: Spend,
     cancelled: &(impl Fn() -> bool + Sync),
     check: impl FnOnce(&Budget<'_>) -> Judgement,

@@ -13,4 +13,5 @@ pub mod records;
 pub mod recovery;
 pub mod report_page;
 pub mod run_checks;
+pub mod user_model;
 pub mod watch;

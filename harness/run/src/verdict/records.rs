@@ -25,6 +25,14 @@ impl Record for Doubt {
     const NAME: &str = "doubt";
 }
 
+/// The verdict of a model program.
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) struct ModelResult(pub(crate) checkers_core::verdict::Judgement);
+
+impl Record for ModelResult {
+    const NAME: &str = checkers_linearizable::program::CHECKER;
+}
+
 /// Follows the evidence that is collected after the last phase, so that its loss is noticed.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct EvidenceComplete {}
@@ -45,6 +53,7 @@ pub(super) fn defects<'a>(
         unreadable::<Doubt>,
         unreadable::<Evaluation>,
         unreadable::<LoggedPanic>,
+        unreadable::<ModelResult>,
         unreadable::<Probes>,
         unreadable::<RollCall>,
         unreadable::<Supervised>,

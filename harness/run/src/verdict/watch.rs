@@ -91,8 +91,10 @@ impl Watch {
         let is_hunted = case.spec.events && (case.spec.restart_crashed || case.runs_in_memory());
         let bytes_max = if is_hunted { HUNTED_BYTES_MAX } else { BYTES_MAX };
         let live = questions.iter().filter_map(|question| question.watch(bytes_max)).collect();
-        let is_asked_again =
-            |question: &Question| question.watch(0).is_none() && question.holds_of_the_whole();
+        let is_asked_again = |question: &Question| {
+            question.watch(0).is_none()
+                && (question.holds_of_the_whole() || case.workload.uses_ranges())
+        };
         let questions: Vec<Question> = questions.into_iter().filter(is_asked_again).collect();
         let again = (!questions.is_empty()).then(|| Again {
             asked: Asked { questions, model: case.claim },

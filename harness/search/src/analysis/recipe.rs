@@ -22,7 +22,7 @@ const SPARE_MS: u64 = 60_000;
 const SHIFT_MS: u64 = 37;
 
 /// What tells candidates apart: their steps, their rates, their clients and their keys.
-pub(crate) type Identity = (Vec<String>, [Option<u32>; 2], u32, (u32, u32));
+pub(crate) type Identity = (Vec<String>, [Option<u32>; 2], u32, (u32, u32), Vec<String>);
 
 #[derive(Clone, Debug)]
 pub struct Recipe {
@@ -155,7 +155,13 @@ impl Recipe {
 
     pub(crate) fn identity(&self) -> Identity {
         let spec = &self.options.spec;
-        (self.lines(), [spec.rate, spec.idle_rate], spec.clients, spec.ops_per_key)
+        (
+            self.lines(),
+            [spec.rate, spec.idle_rate],
+            spec.clients,
+            spec.ops_per_key,
+            spec.options.clone(),
+        )
     }
 
     /// Whether the hunt allows its steps, and the ways in which they overlap.

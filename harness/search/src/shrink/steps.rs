@@ -115,6 +115,27 @@ impl Shrinker<'_> {
         self.needs_more_time = self.was_cut_short;
     }
 
+    /// Leaves out each function of the workload that the failure does not need.
+    pub(super) fn remove_functions(&mut self) {
+        if !self.is_reproduced || !self.best.case.may_omit_functions() {
+            return;
+        }
+        let prefix = format!("{}=", workloads::catalogue::WorkloadOption::WITHOUT.name);
+        for function in self.best.case.workload.functions {
+            let mut omitted = self.best.case.settings().unserved;
+            if omitted.contains(function) || self.is_over() {
+                continue;
+            }
+            omitted.push(function);
+            let mut candidate = self.recipe.clone();
+            candidate.options.spec.options.retain(|it| !it.starts_with(&prefix));
+            candidate.options.spec.options.push(format!("{prefix}{}", omitted.join(",")));
+            if candidate.spec().is_ok() {
+                self.adopt_if_reliable(&candidate, 2);
+            }
+        }
+    }
+
     /// Shorter waits, faults at any time instead of at events, and fewer stalls of threads.
     pub(super) fn simplify_steps(&mut self) {
         if !self.is_reproduced || self.recipe.steps.is_empty() {

@@ -14,6 +14,7 @@ mod table;
 mod text;
 mod unpack;
 
+use checkers_core::history::import::fields::FieldPolicy;
 use checkers_core::history::import::{self, Format, ImportOptions};
 use checkers_core::history::jsonl::Reading;
 use harness_config::exit::Failure;
@@ -105,12 +106,27 @@ pub fn load_opened(
     path: &Path,
     options: ImportOptions,
 ) -> Result<Loaded, Failure> {
+    load_with_fields(reader, format, path, options, &FieldPolicy::default())
+}
+
+/// The same with another policy for the fields of arguments and results.
+pub fn load_with_fields(
+    reader: impl BufRead,
+    format: Format,
+    path: &Path,
+    options: ImportOptions,
+    fields: &FieldPolicy,
+) -> Result<Loaded, Failure> {
     let name = path.display().to_string();
-    let reading = import::read(reader, &name, format, options)
+    let reading = import::read_with_fields(reader, &name, format, options, fields)
         .map_err(|error| Failure::Usage(error.to_string()))?;
     let torn = reading.torn.map(|torn| format!("{name}: {torn}"));
     let remarks = reading.remarks.iter().map(|remark| format!("{name}: {remark}"));
-    let notes = torn.into_iter().chain(remarks).collect();
+    let metadata = Vec::from_iter(reading.history.assumptions.metadata.iter().cloned()).join(", ");
+    let metadata = (!metadata.is_empty()).then(|| {
+        format!("{name}: treated as metadata: {metadata}; arguments and results belong in input and output")
+    });
+    let notes = torn.into_iter().chain(remarks).chain(metadata).collect();
     Ok(Loaded { reading, notes, format })
 }
 

@@ -60,8 +60,9 @@ fn sabotaged_cases(sabotage: Sabotage, seed: u64, flags: &str) -> Vec<TestCase> 
     let cases = workloads.filter_map(|workload| {
         let hosts =
             Vec::from_iter(correct_systems().filter(|it| it.1.interface == workload.interface));
-        let fitting =
-            hosts.iter().filter(|it| it.1.name == workload.name || workload.uses_revisions());
+        let fitting = hosts.iter().filter(|it| {
+            it.1.name == workload.name || workload.uses_revisions() || workload.uses_ranges()
+        });
         let (target, host) = fitting
             .clone()
             .find(|it| it.0.name == "raft")

@@ -144,7 +144,8 @@ impl System for Sabotaged {
     }
 
     fn has(&self, f: &str) -> bool {
-        !self.workload.uses_revisions() || !self.workload.does_without(f)
+        !(self.workload.uses_revisions() || self.workload.uses_ranges())
+            || !self.workload.does_without(f)
     }
 
     fn simulate(&self, spec: SimulationSpec) -> Result<Box<dyn Simulation>, serde_json::Error> {

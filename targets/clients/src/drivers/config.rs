@@ -88,6 +88,15 @@ impl ClientConfig {
         self.values.get(key).is_some_and(|value| !is_empty(value))
     }
 
+    /// Whether a built-in client may use a function. `functions` can leave out those that a proxy
+    /// or a compatible server lacks.
+    pub(super) fn allows(&self, function: &str) -> bool {
+        !checkers_core::ranges::FUNCTIONS.contains(&function)
+            || self
+                .get::<Vec<String>>("functions")
+                .is_none_or(|all| all.iter().any(|it| it == function))
+    }
+
     /// The table of an operation, such as `[client.read]`.
     pub fn request(&self, operation: &str) -> Option<&Request> {
         Some(&self.requests.get(operation)?.request)

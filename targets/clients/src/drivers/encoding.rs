@@ -9,6 +9,7 @@
 
 use super::{ClientConfig, ClientDriver, ConfigError, Connection, Key};
 use crate::template;
+use checkers_core::ranges::{BATCH, SCAN};
 use checkers_core::watch;
 use serde::Deserialize;
 use serde_json::Value;
@@ -86,7 +87,9 @@ impl Encoding {
         if !has_values(interface) {
             return Err("only the values of kv, set, queue and log can be padded".into());
         }
-        match client.requests().find(|(_, it)| it.body.as_deref().is_some_and(has_json_number)) {
+        // These have keys where the others have values, and the list of a batch quotes its own.
+        let mut requests = client.requests().filter(|(f, _)| ![SCAN, BATCH].contains(f));
+        match requests.find(|(_, it)| it.body.as_deref().is_some_and(has_json_number)) {
             Some((f, _)) => Err(format!("[client.{f}] sends the value as a JSON number").into()),
             None => Ok(()),
         }
@@ -164,7 +167,14 @@ impl Encoding {
 
     /// The argument of an operation, with strings in place of the values that it stores.
     pub(super) fn argument(&self, f: &str, argument: Value) -> Value {
+        let key = |key: &Value| key.as_i64().map_or(key.clone(), |key| self.key_json(key));
         match argument {
+            _ if self.sizes.is_none() && self.prefix.is_none() => argument,
+            Value::Array(bounds) if f == SCAN => bounds.iter().map(key).collect(),
+            Value::Array(entries) if f == BATCH => entries
+                .iter()
+                .map(|it| vec![key(&it[0]), self.argument("write", it[1].clone())])
+                .collect(),
             // The argument of a poll is an offset.
             _ if self.sizes.is_none() || f == "poll" => argument,
             _ if f != watch::PUT && watch::FUNCTIONS.contains(&f) => argument,
@@ -194,6 +204,20 @@ impl Encoding {
             Value::String(text) => *text = self.decode(text).into_owned(),
             Value::Array(parts) => parts.iter_mut().for_each(|part| self.decode_json(part)),
             _ => {}
+        }
+    }
+
+    /// Makes the entries of a scan pairs, whose keys have no prefix.
+    pub(super) fn decode_entries(&self, result: &mut Value) {
+        for entry in result.as_array_mut().into_iter().flatten() {
+            if let Some((key, value)) = entry.get("key").zip(entry.get("value")) {
+                *entry = vec![key.clone(), value.clone()].into();
+            }
+            if let Some(Value::String(key)) = entry.get_mut(0)
+                && let Some(number) = key.strip_prefix(self.prefix(""))
+            {
+                *key = number.to_owned();
+            }
         }
     }
 

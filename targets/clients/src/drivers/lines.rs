@@ -4,6 +4,7 @@ use super::encoding::Encoding;
 use crate::answer::{oversized, program_outcome};
 use crate::exact_json;
 use checkers_core::history::{Op, Outcome};
+use checkers_core::ranges::{DELETE, SCAN};
 use serde::Serialize;
 use serde_json::{Value, json};
 use targets_core::interfaces::Interface;
@@ -75,9 +76,19 @@ impl Heard {
         interface: Interface,
         op: &Op,
         encoding: &Encoding,
+        has_revisions: bool,
     ) -> Outcome {
         if self.is_oversized {
             return oversized(interface, op, &self.line);
+        }
+        match (interface, op.f, self.said.as_object_mut()) {
+            (Interface::Kv, DELETE, Some(fields)) if !has_revisions => {
+                fields.insert("value".to_owned(), Value::Null);
+            }
+            (Interface::Kv, SCAN, Some(fields)) => {
+                fields.get_mut("value").into_iter().for_each(|it| encoding.decode_entries(it));
+            }
+            _ => {}
         }
         self.said.get_mut("value").into_iter().for_each(|it| encoding.decode_json(it));
         program_outcome(interface, op, &self.said, &encoding.decode(&self.line))

@@ -30,6 +30,7 @@ mod tls;
 #[path = "tls_missing.rs"]
 mod tls;
 mod transport;
+mod typed_request;
 mod wire;
 
 pub use config::{ClientConfig, Key};
@@ -161,6 +162,11 @@ pub trait ClientDriver: Debug + Sync {
 
     /// Whether [`Self::has`] also answers for the functions of [`checkers_core::watch`].
     fn supports_watches(&self) -> bool {
+        false
+    }
+
+    /// Whether [`Self::has`] also answers for `delete`, `scan` and `batch`.
+    fn supports_ranges(&self) -> bool {
         false
     }
 

@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 
 /// What the placeholders of a request stand for.
 const REQUEST_PLACEHOLDERS: &[&str] =
-    &["key", "value", "from", "to", "version", "encode:TEXT", "env:NAME"];
+    &["key", "value", "from", "to", "last", "version", "encode:TEXT", "env:NAME"];
 
 /// The same of a result.
 const RESULT_PLACEHOLDERS: &[&str] = &["body", "decode:/PLACE", "header:NAME", "value"];

@@ -4,9 +4,11 @@
 
 use super::tls::Tls;
 use super::transport::{Transport, certificate_rejection, connect, secure};
+use super::typed_request::TypedRequest;
 use super::{Connection, LEADER, REMOVE, VERSION};
 use crate::answer::unreadable;
 use checkers_core::history::{Datum, Op, Outcome};
+use checkers_core::ranges::RangeRequest;
 use futures_util::FutureExt;
 use std::fmt::Debug;
 use std::io;
@@ -14,7 +16,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use targets_core::address_book::AddressBook;
 use targets_core::client::{AnyClient, Client};
-use targets_core::interfaces::{Answer, Interface, Reply, Request};
+use targets_core::interfaces::{Interface, Reply, Request};
 use targets_core::links::NodeId;
 use targets_core::remote_client::ClientOptions;
 use targets_core::tap::Tap;
@@ -90,6 +92,14 @@ pub(super) trait Dialect: Debug + Send + Sync + 'static {
         me: usize,
         nodes: &[SocketAddr],
     ) -> impl Future<Output = Result<Self::Session, String>> + Send;
+
+    /// Carries out a delete or a batch.
+    fn change(
+        &self,
+        wire: &mut Wire,
+        state: (&mut Self::Process, &mut Self::Session),
+        request: &RangeRequest,
+    ) -> impl Future<Output = Result<Reply, NoReply>> + Send;
 
     /// Asks, and waits for the answer.
     fn ask(
@@ -232,11 +242,14 @@ impl<D: Dialect> WireClient<D> {
 
     async fn perform(&mut self, me: usize, op: &Op, deadline: Instant) -> Outcome {
         let plan = Arc::clone(&self.plan);
-        let request = plan.interface.request(op).filter(|request| plan.dialect.has(request));
+        let request = TypedRequest::of(plan.interface, op).filter(|request| match request {
+            TypedRequest::Plain(request) => plan.dialect.has(request),
+            TypedRequest::Range(_) => !request.is_read_only(),
+        });
         let Some(request) = request else {
             return Outcome::Fail("unsupported operation".into());
         };
-        let at = 2 * me + usize::from(plan.dialect.looks_apart() && request.only_looks());
+        let at = 2 * me + usize::from(plan.dialect.looks_apart() && request.is_read_only());
         let (mut wire, mut session) = match self.wires[at].take_if(|(wire, _)| is_quiet(wire)) {
             Some(kept) => kept,
             None => match self.open(me, deadline).await {
@@ -247,7 +260,14 @@ impl<D: Dialect> WireClient<D> {
         self.wires[at] = None;
         // A connection on which an answer is still to come is dropped with it.
         let state = (&mut self.process, &mut session);
-        let asked = plan.dialect.ask(&mut wire, state, &request, plan.tap.as_ref());
+        let asked = async {
+            match &request {
+                TypedRequest::Plain(it) => {
+                    plan.dialect.ask(&mut wire, state, it, plan.tap.as_ref()).await
+                }
+                TypedRequest::Range(it) => plan.dialect.change(&mut wire, state, it).await,
+            }
+        };
         let reply = match timeout_at(deadline, asked).await {
             Err(_) => return request.silence("timeout"),
             Ok(Err(NoReply::Unreadable(body))) => return unreadable(plan.interface, op, &body),
@@ -255,10 +275,7 @@ impl<D: Dialect> WireClient<D> {
             Ok(Ok(reply)) => reply,
         };
         self.wires[at] = Some((wire, session));
-        match request.answer(op, reply) {
-            Answer::Settled(outcome) => outcome,
-            Answer::Elsewhere(_) => request.silence("redirected"),
-        }
+        request.outcome(op, reply)
     }
 
     async fn open(&mut self, me: usize, deadline: Instant) -> Result<(Wire, D::Session), String> {

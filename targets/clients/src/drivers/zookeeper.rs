@@ -14,6 +14,7 @@ use super::wire::{self, Dialect, NoReply, Wire};
 use super::{ClientConfig, ClientDriver, ConfigError, Connection, Key, database_interface};
 use crate::description::Start;
 use crate::seat::Seat;
+use checkers_core::ranges::{BATCH, RangeRequest, SCAN};
 use std::io::{Error, ErrorKind};
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -105,6 +106,15 @@ impl ClientDriver for Driver {
 
     fn key_pattern(&self, client: &ClientConfig, _: Interface) -> Option<String> {
         Some(node_path("{key}", &Encoding::of(client)))
+    }
+
+    fn supports_ranges(&self) -> bool {
+        true
+    }
+
+    /// Its listings have no values, and its transactions cannot create or replace a node at will.
+    fn has(&self, client: &ClientConfig, function: &str) -> bool {
+        client.allows(function) && ![SCAN, BATCH].contains(&function)
     }
 
     fn removes_keys(&self, _: &ClientConfig) -> bool {
@@ -405,13 +415,26 @@ impl Dialect for ZooKeeper {
     }
 
     async fn remove(&self, wire: &mut Wire, _: Interface, key: Option<i64>) -> Result<()> {
-        let (seen, applied) = (&mut Zxid::default(), &mut Zxid::default());
-        let (path, version) =
-            (self.path(key.unwrap_or_default()), Packet::default().int(ANY_VERSION));
+        let state = (&mut Zxid::default(), &mut Zxid::default());
+        match self.change(wire, state, &RangeRequest::Delete(key.unwrap_or_default())).await? {
+            Reply::Refused(why) => Err(NoReply::Indefinite(why.into())),
+            _ => Ok(()),
+        }
+    }
+
+    async fn change(
+        &self,
+        wire: &mut Wire,
+        (seen, applied): (&mut Zxid, &mut Zxid),
+        request: &RangeRequest,
+    ) -> Result<Reply> {
+        let RangeRequest::Delete(key) = request else {
+            return Ok(Reply::Refused("unsupported operation".into()));
+        };
         let mut server = Conversation { wire, seen, applied };
-        match server.ask(DELETE, &path, version).await? {
-            Ok(_) | Err(NO_NODE) => Ok(()),
-            Err(code) => Err(NoReply::Indefinite(format!("error {code}"))),
+        match server.ask(DELETE, &self.path(*key), Packet::default().int(ANY_VERSION)).await? {
+            Ok(_) | Err(NO_NODE) => Ok(Reply::Done),
+            Err(code) => classify(code),
         }
     }
 

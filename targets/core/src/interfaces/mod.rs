@@ -186,6 +186,15 @@ impl Interface {
         match (self, key) {
             (_, Some(key)) => *key = rename(*key, argument),
             (Self::Txn | Self::Topic, None) => txn::rename(argument, rename),
+            // The bounds of a scan, or the entries of its result or of a batch.
+            (Self::Kv, None) => {
+                for part in argument.as_array_mut().into_iter().flatten() {
+                    let key = if part.is_array() { part.get_mut(0) } else { Some(part) };
+                    if let Some((number, key)) = key.and_then(|it| Some((it.as_i64()?, it))) {
+                        *key = rename(number, &mut serde_json::Value::Null).into();
+                    }
+                }
+            }
             (_, None) => {}
         }
     }

@@ -8,7 +8,7 @@ use super::membership::Membership;
 use super::steps::{ClusterSteps, FaultCommand, LeaderProbe, Step};
 use super::user_workload::{self, UserWorkload};
 use checkers_core::service::effects::SUBMIT;
-use checkers_core::watch;
+use checkers_core::{ranges, watch};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use std::collections::BTreeMap;
@@ -339,6 +339,10 @@ impl SystemFile {
             None if self.effects.is_some() || f == SUBMIT => self.effects.is_some() && f == SUBMIT,
             // A compaction discards the history of every user of a store.
             None if f == watch::COMPACT && self.runs_already() => false,
+            None if ranges::FUNCTIONS.contains(&f) => self.driver().is_ok_and(|it| {
+                (it.supports_ranges() || f == watch::DELETE && it.supports_watches())
+                    && it.has(&self.client, f)
+            }),
             None if watch::FUNCTIONS.contains(&f) => {
                 self.driver().is_ok_and(|it| it.supports_watches() && it.has(&self.client, f))
             }
@@ -356,6 +360,17 @@ impl SystemFile {
         self.driver().ok()?.claim(&self.system, &self.client)
     }
 
+    /// Whether the file itself names a delete, a scan or a batch, and not only for its watches.
+    fn declares_ranges(&self, listed: &[String]) -> bool {
+        let is_listed = |f: &str| listed.iter().any(|it| it == f);
+        let is_declared = |f: &&str| {
+            self.has(f)
+                && (self.client.request(f).is_some() || is_listed(f) && !is_listed(watch::WATCH))
+        };
+        self.interface().is_ok_and(|it| it == Interface::Kv)
+            && ranges::FUNCTIONS.iter().any(is_declared)
+    }
+
     /// Flags of `tribunal run` that follow from what it serves, unless others are given.
     pub fn flags(&self) -> Vec<(&'static str, &'static str)> {
         let flags = self.driver().map(|driver| driver.flags(&self.system, &self.client));
@@ -367,6 +382,8 @@ impl SystemFile {
             && listed.iter().all(|f| watch::FUNCTIONS.contains(&f.as_str()))
         {
             flags.push(("workload", watch::WATCH));
+        } else if self.declares_ranges(&listed) {
+            flags.push(("workload", ranges::CHECKER));
         }
         if self.promise() == Some("eventual") {
             // Many tell each other only every few seconds. Maelstrom waits as long.

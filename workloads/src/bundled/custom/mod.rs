@@ -1,13 +1,16 @@
 //! The `custom` workload: operations of the user's own domain, chosen by their weights and checked
 //! by the user's own program.
 
-use crate::generator::{Context, Generator, Next, Rotation, Update, from_fn};
+use crate::final_reads::FinalReads;
+use crate::generator::{Context, Generator, Next, Rotation, Update};
+use crate::keys::{KeyUse, Keys};
 use crate::question::Question;
 use crate::user_operations::UserOperations;
 use crate::workload::{Phases, Settings, SettingsError, Workload, WorkloadOption};
 use checkers_core::history::{Op, Outcome};
+use std::collections::BTreeSet;
 use targets::external::user_workload::{ANY_OPERATION, OPERATIONS_OPTION};
-use targets_core::seed::Seed;
+use targets_core::seed::{Seed, Stream};
 use targets_systems::catalogue::Interface;
 
 /// What people are told of it, and who judges it.
@@ -19,12 +22,17 @@ pub const WORKLOAD: Workload = Workload {
     functions: &[ANY_OPERATION],
     looks: &[],
     checkers: &["custom"],
-    options: &[WorkloadOption {
-        name: OPERATIONS_OPTION,
-        takes: "a JSON object",
-        default: "from the system file",
-        about: "The operations, with their weights and arguments.",
-    }],
+    options: &[
+        WorkloadOption::KEYS,
+        WorkloadOption::OPS_PER_KEY,
+        WorkloadOption::WITHOUT,
+        WorkloadOption {
+            name: OPERATIONS_OPTION,
+            takes: "a JSON object",
+            default: "from the system file",
+            about: "The operations, with their weights and arguments.",
+        },
+    ],
     build,
     questions: |_| vec![Question::Own(checkers::user_checker::check)],
 };
@@ -34,19 +42,58 @@ const RETRY_NS: u64 = 250_000_000;
 
 fn build(settings: &Settings, seed: Seed) -> Result<Phases, SettingsError> {
     settings.validate()?;
-    let (mut operations, mut stream) =
-        (UserOperations::of(settings)?, seed.stream("workload custom"));
+    let (operations, mut stream) = (UserOperations::of(settings)?, seed.stream("workload custom"));
     let mut for_the_end = operations.clone();
-    let mut left: Vec<Op> =
-        (0..settings.nodes).flat_map(|_| for_the_end.finals(&mut stream)).collect();
-    left.reverse();
-    let finals = Finals { left, is_running: false, not_before_ns: 0, turn: Rotation::default() };
-    Ok(settings.phases(from_fn(stream, move |stream| Some(operations.draw(stream))), finals, seed))
+    // Stored seeds depend on these being drawn before the main phase.
+    let final_stream = stream.clone();
+    (0..settings.nodes).for_each(|_| drop(for_the_end.finals(None, &mut stream)));
+    let finals = Finals {
+        operations: operations.clone(),
+        stream: final_stream,
+        nodes: settings.nodes,
+        keys: BTreeSet::new(),
+        of_keys: None,
+        left: Vec::new(),
+        is_running: false,
+        not_before_ns: 0,
+        turn: Rotation::default(),
+    };
+    let mut key_stream = seed.stream("workload custom keys");
+    let keys = Keys::new(KeyUse::of(settings), &mut key_stream);
+    let main = Main { operations, stream, keys, key_stream, turn: Rotation::default() };
+    Ok(settings.phases(main, finals, seed))
 }
 
-/// The final operations, one at a time and by one client after the other, each until it succeeds.
+struct Main {
+    operations: UserOperations,
+    stream: Stream,
+    keys: Keys<()>,
+    key_stream: Stream,
+    turn: Rotation,
+}
+
+impl Generator for Main {
+    fn next(&mut self, context: &Context<'_>) -> Next {
+        let Some(thread) = self.turn.take(context.free) else { return Next::Pending };
+        let key = self.keys.with_any(&mut self.key_stream, |key, (), _| key);
+        self.operations.draw(key, &mut self.stream).map_or(Next::Done, |op| Next::Op { thread, op })
+    }
+
+    fn update(&mut self, _: &Context<'_>, update: &Update<'_>) {
+        self.operations.observe(update);
+    }
+}
+
+/// The final operations of each key. The others follow one at a time and by one client after the
+/// other, each until it succeeds.
 #[derive(Debug)]
 struct Finals {
+    operations: UserOperations,
+    stream: Stream,
+    nodes: u8,
+    keys: BTreeSet<i64>,
+    /// Nothing until this phase begins, when its keys and saved values are known.
+    of_keys: Option<FinalReads>,
     /// The next one last.
     left: Vec<Op>,
     is_running: bool,
@@ -56,6 +103,16 @@ struct Finals {
 
 impl Generator for Finals {
     fn next(&mut self, context: &Context<'_>) -> Next {
+        let of_keys = self.of_keys.get_or_insert_with(|| {
+            let mut finals = |key| self.operations.finals(key, &mut self.stream);
+            self.left = (0..self.nodes).flat_map(|_| finals(None)).collect();
+            self.left.reverse();
+            FinalReads::listed(self.keys.iter().rev().flat_map(|key| finals(Some(*key))))
+        });
+        let next = of_keys.next(context);
+        if next != Next::Done {
+            return next;
+        }
         let Some(op) = self.left.last() else { return Next::Done };
         if self.is_running {
             return Next::Pending;
@@ -69,6 +126,11 @@ impl Generator for Finals {
     }
 
     fn update(&mut self, context: &Context<'_>, update: &Update<'_>) {
+        match (&mut self.of_keys, update) {
+            (Some(of_keys), _) => of_keys.update(context, update),
+            (None, Update::Invoked { op, .. }) => self.keys.extend(op.key),
+            (None, _) => self.operations.observe(update),
+        }
         if let Update::Completed { outcome, .. } = update
             && std::mem::take(&mut self.is_running)
         {

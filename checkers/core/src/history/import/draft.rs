@@ -103,8 +103,8 @@ pub(super) struct Extra {
     pub(super) output: Option<String>,
     pub(super) client: Option<String>,
     pub(super) operation: Option<String>,
-    /// Other fields that say how it ended, by name.
-    pub(super) outcome: Vec<(String, String)>,
+    /// All other fields, by name. Some say how it ended.
+    pub(super) others: Vec<(String, String)>,
     /// The type is none of an event: it may be what the operation does.
     pub(super) fault: Option<Box<Fault>>,
 }

@@ -7,11 +7,14 @@
 //! ```
 //!
 //! Porcupine leaves the types of input and output to its user, so their fields are known by usual
-//! names, in any letter case. A Go program writes fields that it does not use, too: what a read was
-//! asked says nothing, and neither does what a write answered.
+//! names, in any letter case. A Go program also writes the fields that a function does not use, as
+//! zeros. Any other field that would be dropped is refused.
 
-use super::draft::{Draft, Extra, NEVER_NS};
-use super::outcome::{Answer, Expects, Outcome};
+use super::draft::{Draft, NEVER_NS};
+use super::fields::{FieldPolicy, RESULT, UncheckedField};
+use super::outcome::{
+    Answer, Expects, Outcome, is_acknowledgement, is_metadata, is_outcome_field, is_zero,
+};
 use super::pieces::{Moment, Piece, UNIT, moment};
 use super::rules::Rules;
 use crate::history::edn::{Fallible, Fault};
@@ -33,6 +36,9 @@ const ETCD_REQUESTS: &[&str] = &["range", "txn", "leasegrant", "leaserevoke", "d
 
 /// Functions whose result is not what they were asked.
 const READS: &[&str] = &["read", "get", "dequeue", "pop", "poll", "drain"];
+
+/// So many fields are named as metadata.
+const METADATA_NAMES_MAX: usize = 8;
 
 /// The field of one of these names, in any letter case.
 fn field<'a>(json: &'a Json, names: &[&str]) -> Option<&'a Json> {
@@ -79,7 +85,8 @@ fn check_layout(input: &Json) -> Result<(), String> {
     let is_request = |name: &&str| field(input, &[name]).is_some_and(Json::is_object);
     if ETCD_REQUESTS.iter().any(is_request) {
         return Err("Input holds a nested request, as in the reports of etcd's robustness tests. \
-                    This layout is not supported: convert each operation to Op, Key and Value"
+                    This layout is not supported: convert each operation to Op, Key and Value, or \
+                    pass a program as --model"
             .to_owned());
     }
     let function = fields.iter().find(|(name, _)| is_among(name, FUNCTION));
@@ -89,7 +96,8 @@ fn check_layout(input: &Json) -> Result<(), String> {
         {
             Err(format!(
                 "Input.{name} is the number {number}, whose meaning is specific to the recording \
-                 program. Replace the numbers with names in that program's order, such as: jq -c \
+                 program. Pass a program as --model, or replace the numbers with names in that \
+                 program's order, such as: jq -c \
                  '(.. | objects | select(.Input) | .Input.{name}) |= \
                  [\"get\",\"put\",\"append\"][.]'"
             ))
@@ -104,32 +112,123 @@ fn unknown_input_field(input: &Json) -> Option<&String> {
     input.as_object()?.keys().find(|name| !known().any(|known| known.eq_ignore_ascii_case(name)))
 }
 
-/// How the operation ended, by its `Output` and the fields beside it.
-/// `value` is the operation's own: the result of a read that has no other, or what a write echoes.
-fn outcome(
-    extra: &Extra,
-    value: &Json,
-    error: Option<&str>,
-    expects: Expects,
-) -> Result<Outcome, String> {
-    let mut answer = Answer::new(expects);
-    let output = parsed(extra.output.as_ref());
-    let mut read = || {
-        if expects != Expects::Acknowledgement || output != *value {
-            answer.add_output(&output)?;
+/// The first field of an `Input` that is not in use, and is no unused zero.
+fn unused_input_field(input: &Json, f: &str, used: &Json) -> Option<UncheckedField> {
+    let is_unused = |(name, value): &(&String, &Json)| {
+        let is_among = |names: &[&str]| names.iter().any(|it| it.eq_ignore_ascii_case(name));
+        let is_first_of = |names| field(input, names).is_some_and(|it| std::ptr::eq(it, *value));
+        let is_used = is_first_of(FUNCTION)
+            || is_first_of(KEY)
+            || is_among(VALUE) && used == *value
+            || f == "cas" && (is_first_of(FROM) || is_first_of(TO));
+        let is_unset = is_zero(value) && [VALUE, FROM, TO].into_iter().any(is_among);
+        !(is_used || is_unset || value.is_null() || is_metadata(name))
+    };
+    let (name, value) = input.as_object()?.iter().find(is_unused)?;
+    Some(UncheckedField::new("Input.", name, value))
+}
+
+/// An operation as it was recorded.
+struct Recorded<'a> {
+    f: Option<String>,
+    input: Json,
+    /// Nothing if the record has no such field.
+    output: Option<Json>,
+    /// Beside those: the result of a read that has no other, or else the argument.
+    value: Json,
+    outcome_fields: Vec<(&'a str, Json)>,
+}
+
+impl Recorded<'_> {
+    fn finish(&self, mut answer: Answer) -> Result<Outcome, UncheckedField> {
+        self.outcome_fields.iter().try_for_each(|(name, value)| answer.add_field(name, value))?;
+        Ok(answer.finish())
+    }
+
+    /// For a model program, which interprets `Input` and `Output` itself.
+    fn verbatim(self) -> Result<(Asked, Outcome), String> {
+        let outcome =
+            self.finish(Answer::new(Expects::Acknowledgement)).map_err(|it| it.to_string())?;
+        let Self { f, input, output, value, .. } = self;
+        let result = output.unwrap_or_else(|| value.clone());
+        let (key, f) = (field(&input, KEY).map(Json::to_string), f.or(Some("call".to_owned())));
+        let asked = Asked { f, key, value: if input.is_null() { value } else { input } };
+        Ok((asked, Outcome { value: result, is_unconfirmed: false, ..outcome }))
+    }
+
+    /// For the built-in models, by the usual names of fields.
+    fn interpret(mut self, policy: &FieldPolicy) -> Result<(Asked, Outcome), String> {
+        let name = self.f.as_deref().unwrap_or("txn");
+        let mut output =
+            self.output.clone().filter(|_| !policy.ignores(name, "Output")).unwrap_or_default();
+        policy.remove_ignored(name, &mut self.input);
+        policy.remove_ignored(name, &mut output);
+        let mut asked = Asked::of(&self.input, self.f.as_deref());
+        if !self.value.is_null() {
+            asked.value = self.value.clone();
+        }
+        let (f, argument) = (asked.f.as_deref(), &asked.value);
+        if argument.is_null()
+            && f.is_some_and(|f| WRITES.contains(&f))
+            && let Some(name) = unknown_input_field(&self.input)
+        {
+            let name = quote(name);
+            return Err(format!("expected Input.Value in a write, found Input.{name}: rename it"));
+        }
+        let expects = match f {
+            Some(f) if READS.contains(&f) => Expects::Reading,
+            Some("cas") => Expects::Swap,
+            Some(f) if WRITES.contains(&f) || f == "delete" => Expects::Acknowledgement,
+            None | Some("txn" | "contains" | "count" | "propose" | "learn") => Expects::Result,
+            Some(_) if output.is_boolean() || !argument.is_null() => Expects::Acknowledgement,
+            Some(_) => Expects::Result,
+        };
+        let reads = expects == Expects::Reading && self.output.is_some();
+        let mut answer = Answer::new(expects);
+        if expects != Expects::Acknowledgement || output != *argument || policy.distrusts_echoes {
+            let is_own_key =
+                |key: &Json| is_zero(key) || asked.key.iter().all(|it| *it == format!("{key}"));
+            if let Json::Object(fields) = &mut output {
+                fields
+                    .retain(|name, value| !(name.eq_ignore_ascii_case("key") && is_own_key(value)));
+            }
+            answer.add_output(&output).map_err(|it| it.to_string())?;
         }
         if expects == Expects::Reading {
-            answer.default_to(value);
+            answer.default_to(if reads { &self.value } else { argument });
         }
-        for (name, text) in &extra.outcome {
-            answer.add_field(name, &parsed(Some(text)))?;
+        let mut outcome = self.finish(answer).map_err(|it| it.to_string())?;
+        let result = &outcome.value;
+        let has_result = match f {
+            _ if expects == Expects::Reading => true,
+            _ if argument.is_null() => expects == Expects::Result,
+            None | Some("txn") => result.is_array(),
+            Some(_) => expects == Expects::Result && !result.is_null(),
+        };
+        let is_accounted_for = has_result
+            || outcome.kind == EventType::Info
+            || is_zero(result)
+            || is_acknowledgement(result)
+            || result == argument && !policy.distrusts_echoes
+            || policy.ignores(name, RESULT);
+        let unchecked = unused_input_field(
+            &self.input,
+            f.unwrap_or_default(),
+            if reads { result } else { argument },
+        )
+        .or_else(|| {
+            (!is_accounted_for)
+                .then(|| UncheckedField::new("", &format!("{name}.{RESULT}"), result))
+        });
+        unchecked.map_or(Ok(()), |it| Err(it.to_string()))?;
+        if reads && (self.input.is_object() || asked.value == self.value) {
+            asked.value = Json::Null;
         }
-        // An error that is no text was stored as its JSON text.
-        let as_json = |text: &str| serde_json::from_str(text).unwrap_or_else(|_| Json::from(text));
-        answer.add_field("error", &error.map(as_json).unwrap_or_default())
-    };
-    read().map_err(|problem| problem.to_string())?;
-    Ok(answer.finish())
+        if !has_result {
+            outcome.value = asked.value.clone();
+        }
+        Ok((asked, outcome))
+    }
 }
 
 /// The operation of this map.
@@ -151,7 +250,8 @@ pub(super) fn piece_of_interval(draft: &mut Draft, rules: &mut Rules) -> Fallibl
         }
     };
     let input = parsed(extra.input.as_ref());
-    if draft.f.is_none() {
+    let is_verbatim = rules.fields.is_verbatim;
+    if draft.f.is_none() && !is_verbatim {
         check_layout(&input).map_err(wrong)?;
     }
     let operation = match parsed(extra.operation.as_ref()) {
@@ -161,6 +261,7 @@ pub(super) fn piece_of_interval(draft: &mut Draft, rules: &mut Rules) -> Fallibl
     let named = match operation {
         Json::Null => draft.f.map(|f| rules.symbols.text(f).to_owned()),
         Json::String(name) => Some(draft.f.map_or(name, |f| rules.symbols.text(f).to_owned())),
+        other if is_verbatim => Some(other.to_string()),
         other => {
             let found = quote(&other.to_string());
             return Err(wrong(format!(
@@ -169,44 +270,32 @@ pub(super) fn piece_of_interval(draft: &mut Draft, rules: &mut Rules) -> Fallibl
             )));
         }
     };
-    let own_value = draft.value_json(&rules.symbols);
-    let mut asked = Asked::of(&input, named.as_deref());
-    if !own_value.is_null() {
-        asked.value = own_value.clone();
-    }
-    let Asked { f, key, value: argument } = asked;
-    let f = f.as_deref();
-    if argument.is_null()
-        && f.is_some_and(|f| WRITES.contains(&f))
-        && let Some(name) = unknown_input_field(&input)
-    {
-        let name = quote(name);
-        return Err(wrong(format!(
-            "expected Input.Value in a write, found Input.{name}: rename it"
-        )));
-    }
-    let expects = match f {
-        Some(f) if READS.contains(&f) => Expects::Reading,
-        Some("cas") => Expects::Swap,
-        Some(f) if WRITES.contains(&f) || f == "delete" => Expects::Acknowledgement,
-        None | Some("txn" | "contains" | "count" | "propose" | "learn") => Expects::Result,
-        Some(_) if parsed(extra.output.as_ref()).is_boolean() || !argument.is_null() => {
-            Expects::Acknowledgement
+    let mut outcome_fields = Vec::new();
+    for (name, text) in &extra.others {
+        if rules.fields.ignores(named.as_deref().unwrap_or_default(), name) || is_metadata(name) {
+            continue;
         }
-        Some(_) => Expects::Result,
-    };
-    let error = draft.error.map(|error| rules.symbols.text(error));
-    let reads = expects == Expects::Reading && extra.output.is_some();
-    let value = if reads { &own_value } else { &argument };
-    let outcome = outcome(&extra, value, error, expects).map_err(wrong)?;
-    let answers = match f {
-        _ if expects == Expects::Reading || argument.is_null() => true,
-        None | Some("txn") => outcome.value.is_array(),
-        Some(_) => expects == Expects::Result && !outcome.value.is_null(),
-    };
-    let result = if answers { outcome.value } else { argument.clone() };
-    let argument = if reads { Json::Null } else { argument };
+        if is_outcome_field(name) {
+            outcome_fields.push((&**name, parsed(Some(text))));
+        } else if rules.assumptions.metadata.len() < METADATA_NAMES_MAX {
+            rules.assumptions.metadata.insert(quote(name));
+        }
+    }
+    // An error that is no text was stored as its JSON text.
+    let as_json = |text: &str| serde_json::from_str(text).unwrap_or_else(|_| Json::from(text));
+    outcome_fields.extend(draft.error.map(|error| ("error", as_json(rules.symbols.text(error)))));
+    let (output, value) =
+        (extra.output.as_ref().map(|it| parsed(Some(it))), draft.value_json(&rules.symbols));
+    let recorded = Recorded { f: named, input, output, value, outcome_fields };
+    let (Asked { f, key, value: argument }, outcome) =
+        if is_verbatim { recorded.verbatim() } else { recorded.interpret(&rules.fields) }
+            .map_err(wrong)?;
+    let (f, result) = (f.as_deref(), outcome.value);
     let kind = draft.kind.map_or(outcome.kind, |kind| kind.is);
+    if f.is_some_and(|f| f != "cas" && !READS.contains(&f)) {
+        rules.assumptions.has_acknowledged_write |= kind == EventType::Ok;
+        rules.assumptions.has_unconfirmed_write |= outcome.is_unconfirmed && draft.kind.is_none();
+    }
     // A read that is recorded as failed keeps the error that says its key is absent.
     let stated_error = draft.error.filter(|_| kind == EventType::Fail && outcome.nil.is_some());
     Ok(Piece {

@@ -349,7 +349,7 @@ impl<R: BufRead> MapEvents<R> {
                     self.loosely |= bit != 0 && field as u16 <= Field::Error as u16;
                 }
             }
-            let outcome = self.outcome_field(field, token);
+            let other = self.other_field(field, token);
             let may_wrap = self.maps == Maps::Unknown && field != Field::Value;
             let name = if may_wrap { self.forms.plain_name(token) } else { None };
             let name = name.map(|name| quote(&String::from_utf8_lossy(name)));
@@ -357,10 +357,14 @@ impl<R: BufRead> MapEvents<R> {
             if let Some(name) = name {
                 self.note_list(name, token);
             }
-            if let Some(name) = outcome {
+            if let Some(name) = other {
                 let mut text = String::new();
-                self.forms.json(token, &mut text)?;
-                self.draft.extra.get_or_insert_default().outcome.push((name, text));
+                if is_outcome_field(&name) {
+                    self.forms.json(token, &mut text)?;
+                } else {
+                    self.forms.skip(token)?;
+                }
+                self.draft.extra.get_or_insert_default().others.push((name, text));
             } else if field == Field::Other {
                 self.forms.skip(token)?;
             } else if !self.forms.is_nil(token) {
@@ -369,14 +373,14 @@ impl<R: BufRead> MapEvents<R> {
         }
     }
 
-    /// The name of this key, if it may say how an operation with a start and an end ended.
-    fn outcome_field(&self, field: Field, key: Token) -> Option<String> {
+    /// The name of this key, if it may be a further field of an operation with a start and an end.
+    fn other_field(&self, field: Field, key: Token) -> Option<String> {
         let is_name = matches!(key, Token::Keyword | Token::Str { .. });
         if field != Field::Other || self.maps == Maps::Events || !is_name {
             return None;
         }
         let name = std::str::from_utf8(self.forms.plain_name(key)?).ok()?;
-        is_outcome_field(name).then(|| name.to_owned())
+        Some(name.to_owned())
     }
 
     /// Takes an event that is written plainly, and known before or whole in the window.

@@ -18,6 +18,7 @@
 
 mod detect;
 mod draft;
+pub mod fields;
 mod interval;
 mod line_numbers;
 mod log;
@@ -31,12 +32,14 @@ mod tests;
 
 pub use super::remark::Remark;
 pub use detect::detect;
+pub use outcome::is_acknowledgement;
 
 use super::edn::{Dialect, Fallible};
 use super::jsonl::ahead::Ahead;
 use super::jsonl::fast::Values;
 use super::jsonl::{self, ReadError, Reading, Torn};
 use super::{Event, EventType, History, NilAnswer, Symbols, Value, paired};
+use fields::{Assumptions, FieldPolicy};
 use line_numbers::LineNumbers;
 use log::LogEvents;
 use maps::MapEvents;
@@ -73,21 +76,29 @@ pub fn read(
     format: Format,
     options: ImportOptions,
 ) -> Result<Reading, ReadError> {
+    read_with_fields(reader, name, format, options, &FieldPolicy::default())
+}
+
+/// The same with another policy for the fields of `Input` and `Output`.
+///
+/// # Errors
+/// Those of [`read`].
+pub fn read_with_fields(
+    reader: impl BufRead,
+    name: &str,
+    format: Format,
+    options: ImportOptions,
+    fields: &FieldPolicy,
+) -> Result<Reading, ReadError> {
     let reader = match format {
         Format::Jsonl => Ahead::new(reader, Values::Interned, true),
         Format::Json => Ahead::new(reader, Values::Canonical, !options.independent),
         Format::Edn | Format::JepsenLog => Ahead::alone(reader),
     };
-    read_over(reader, name, format, options)
+    read_all(Events::over(reader, name, format, options).with_fields(fields), format)
 }
 
-fn read_over(
-    reader: Ahead<impl BufRead>,
-    name: &str,
-    format: Format,
-    options: ImportOptions,
-) -> Result<Reading, ReadError> {
-    let mut events = Events::over(reader, name, format, options);
+fn read_all(mut events: Events<impl BufRead>, format: Format) -> Result<Reading, ReadError> {
     events.processes().note();
     let (mut history, mut lines) = (History::new(), LineNumbers::default());
     if format != Format::Jsonl {
@@ -109,6 +120,7 @@ fn read_over(
         Source::Jsonl(events) => events.final_from(),
         Source::Maps(_) | Source::Log(_) => events.rules().and_then(Rules::final_from),
     };
+    history.assumptions = events.assumptions();
     history.take_noted(events.processes());
     history.symbols = events.into_symbols();
     Ok(Reading { history, torn, remarks, lines: lines.listed })
@@ -148,6 +160,20 @@ impl<R: BufRead> Events<R> {
             Format::JepsenLog => Source::Log(Box::new(LogEvents::new(reader, rules))),
         };
         Self { source, name: name.to_owned(), ended: false }
+    }
+
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_fields(mut self, fields: &FieldPolicy) -> Self {
+        if let Source::Maps(events) = &mut self.source {
+            events.rules.fields.clone_from(fields);
+        }
+        self
+    }
+
+    #[doc(hidden)]
+    pub fn assumptions(&self) -> Assumptions {
+        self.rules().map(|rules| rules.assumptions.clone()).unwrap_or_default()
     }
 
     /// The next event and its index; nothing at the end of the file, and after an error.

@@ -7,8 +7,8 @@
 //!   {"Applied": false}               refused: a dropped field could change the verdict
 //! ```
 
+use super::fields::UncheckedField;
 use crate::history::absent::names_absent_key;
-use crate::history::quote::quote;
 use crate::history::{EventType, NilAnswer};
 use serde_json::Value as Json;
 
@@ -25,14 +25,18 @@ enum Role {
     Status,
     /// Whether it was done.
     Done,
+    /// Whether a compare-and-set has matched.
+    Swapped,
     /// Whether the outcome is unknown.
     Unknown,
     /// Whether the key exists.
     Exists,
     /// Whether the key does not exist.
     Absent,
-    /// Nothing: metadata.
-    Irrelevant,
+    /// A version, which no built-in model checks.
+    Version,
+    /// Who has sent or served it, and when.
+    Metadata,
 }
 
 fn role(name: &str) -> Option<Role> {
@@ -44,18 +48,31 @@ fn role(name: &str) -> Option<Role> {
         "err" | "error" | "errors" | "errmsg" | "errormsg" | "errormessage" | "errcode"
         | "errorcode" | "errno" | "exception" => Role::Error,
         "status" | "statuscode" | "outcome" => Role::Status,
-        "ok" | "success" | "succeeded" | "swapped" => Role::Done,
+        "ok" | "success" | "succeeded" => Role::Done,
+        "swapped" => Role::Swapped,
         "unknown" | "timeout" | "timedout" | "failed" => Role::Unknown,
         "exists" | "exist" | "found" | "present" => Role::Exists,
         "notfound" | "missing" | "absent" | "empty" => Role::Absent,
-        "key" | "revision" | "modrevision" | "createrevision" | "version" => Role::Irrelevant,
+        "revision" | "modrevision" | "createrevision" | "version" => Role::Version,
+        "time" | "timestamp" | "node" | "nodeid" | "server" | "client" | "clientid" | "process" => {
+            Role::Metadata
+        }
         _ => return None,
     })
 }
 
 /// Whether a field of this name, beside `start` and `end`, says how the operation ended.
 pub(super) fn is_outcome_field(name: &str) -> bool {
-    role(name).is_some_and(|role| !matches!(role, Role::Value | Role::Result | Role::Irrelevant))
+    role(name).is_some_and(|role| !matches!(role, Role::Value | Role::Result | Role::Metadata))
+}
+
+pub(super) fn is_metadata(name: &str) -> bool {
+    role(name) == Some(Role::Metadata)
+}
+
+/// Whether a result says no more than that its operation has succeeded.
+pub fn is_acknowledgement(result: &Json) -> bool {
+    *result == true || (result.is_string() || result.is_null()) && report(result) == Report::Success
 }
 
 /// Lower-case letters and digits only, so that `Timed-Out` and `timed_out` are one word.
@@ -98,30 +115,13 @@ fn report(json: &Json) -> Report {
 }
 
 /// Whether Go may have written this for a field that was never set.
-fn is_zero(json: &Json) -> bool {
+pub(super) fn is_zero(json: &Json) -> bool {
     match json {
         Json::Null => true,
         Json::Bool(flag) => !flag,
         Json::Number(number) => number.as_f64() == Some(0.0),
         Json::String(text) => text.is_empty(),
         Json::Array(_) | Json::Object(_) => false,
-    }
-}
-
-/// A field whose effect on the outcome is not known.
-#[derive(Debug, PartialEq, Eq, thiserror::Error)]
-#[error(
-    "{field} is {found}, which is not understood and may change the verdict: remove the field, or \
-     state the outcome with Value, Err, Ok, Exists or Unknown"
-)]
-pub(super) struct NotUnderstood {
-    field: String,
-    found: String,
-}
-
-impl NotUnderstood {
-    fn new(prefix: &str, name: &str, found: &Json) -> Self {
-        Self { field: format!("{prefix}{}", quote(name)), found: quote(&found.to_string()) }
     }
 }
 
@@ -145,6 +145,7 @@ pub(super) struct Answer {
     value: Json,
     error: Option<String>,
     done: Option<bool>,
+    swapped: Option<bool>,
     exists: Option<bool>,
     unknown: bool,
 }
@@ -156,22 +157,32 @@ pub(super) struct Outcome {
     pub(super) value: Json,
     pub(super) error: Option<String>,
     pub(super) nil: Option<NilAnswer>,
+    /// Whether only a false `Ok` has made it indeterminate.
+    pub(super) is_unconfirmed: bool,
 }
 
 impl Answer {
     pub(super) fn new(expects: Expects) -> Self {
-        Self { expects, value: Json::Null, error: None, done: None, exists: None, unknown: false }
+        Self {
+            expects,
+            value: Json::Null,
+            error: None,
+            done: None,
+            swapped: None,
+            exists: None,
+            unknown: false,
+        }
     }
 
     /// Reads `Output`.
-    pub(super) fn add_output(&mut self, output: &Json) -> Result<(), NotUnderstood> {
+    pub(super) fn add_output(&mut self, output: &Json) -> Result<(), UncheckedField> {
         let Json::Object(fields) = output else {
             let understood = self.add(Role::Result, output);
-            return understood.ok_or_else(|| NotUnderstood::new("", "Output", output));
+            return understood.ok_or_else(|| UncheckedField::new("", "Output", output));
         };
         for (name, value) in fields.iter().filter(|(_, value)| !value.is_null()) {
             let understood = role(name).and_then(|role| self.add(role, value));
-            understood.ok_or_else(|| NotUnderstood::new("Output.", name, value))?;
+            understood.ok_or_else(|| UncheckedField::new("Output.", name, value))?;
         }
         Ok(())
     }
@@ -184,20 +195,28 @@ impl Answer {
     }
 
     /// Reads a field that stands beside `Output`.
-    pub(super) fn add_field(&mut self, name: &str, value: &Json) -> Result<(), NotUnderstood> {
+    pub(super) fn add_field(&mut self, name: &str, value: &Json) -> Result<(), UncheckedField> {
         // A number here is the time limit of the request.
         if value.is_number() && normalized(name) == "timeout" {
             return Ok(());
         }
         let understood = role(name).and_then(|role| self.add(role, value));
-        understood.ok_or_else(|| NotUnderstood::new("", name, value))
+        understood.ok_or_else(|| UncheckedField::new("", name, value))
     }
 
     /// Returns nothing if the value does not fit the role.
     fn add(&mut self, role: Role, value: &Json) -> Option<()> {
         let has_result = matches!(self.expects, Expects::Reading | Expects::Result);
         match (role, value) {
-            (Role::Irrelevant, _) | (_, Json::Null) => {}
+            (Role::Metadata, _) | (_, Json::Null) => {}
+            (Role::Swapped, Json::Bool(swapped)) if self.expects == Expects::Swap => {
+                self.swapped = Some(*swapped);
+            }
+            // Go also writes the fields that a function does not use.
+            (Role::Swapped | Role::Version, _) => is_zero(value).then_some(())?,
+            (Role::Exists | Role::Absent, _) if self.expects != Expects::Reading => {
+                is_zero(value).then_some(())?;
+            }
             (Role::Value, Json::Bool(done)) if self.expects == Expects::Swap => {
                 self.set_done(*done);
             }
@@ -238,10 +257,13 @@ impl Answer {
 
     /// What the fields say together.
     pub(super) fn finish(self) -> Outcome {
-        let Self { expects, mut value, error, done, exists, unknown } = self;
+        let Self { expects, mut value, error, done, swapped, exists, unknown } = self;
         let kind = match (expects, done) {
             _ if unknown || error.is_some() => EventType::Info,
-            (Expects::Swap, Some(false)) => EventType::Fail,
+            (Expects::Swap, _) if swapped == Some(true) => EventType::Ok,
+            // Beside `Swapped`, `Ok` is about the request.
+            (Expects::Swap, Some(false)) if swapped.is_some() => EventType::Info,
+            (Expects::Swap, _) if swapped.or(done) == Some(false) => EventType::Fail,
             (Expects::Result | Expects::Acknowledgement, Some(false)) => EventType::Info,
             _ => EventType::Ok,
         };
@@ -254,7 +276,8 @@ impl Answer {
             }
             _ => {}
         }
-        Outcome { kind, value, error, nil }
+        let is_unconfirmed = kind == EventType::Info && !unknown && error.is_none();
+        Outcome { kind, value, error, nil, is_unconfirmed }
     }
 }
 
@@ -263,7 +286,7 @@ mod tests {
     use super::*;
     use serde_json::json;
 
-    fn outcome(expects: Expects, output: &Json) -> Result<Outcome, NotUnderstood> {
+    fn outcome(expects: Expects, output: &Json) -> Result<Outcome, UncheckedField> {
         let mut answer = Answer::new(expects);
         answer.add_output(output).map(|()| answer.finish())
     }
@@ -308,12 +331,13 @@ mod tests {
         assert_eq!(read(json!({"Err": "ErrNoKey", "Value": ""})), found);
         assert_eq!(read(json!({"Ok": false, "Value": 0})), (Json::Null, Some(NilAnswer::Unknown)));
         assert_eq!(read(json!({"Ok": false, "Exists": true, "Value": 0})), (json!(0), None));
-        assert_eq!(read(json!({"Result": 7, "Revision": 2})), (json!(7), None));
+        assert_eq!(read(json!({"Result": 7, "Revision": 0})), (json!(7), None));
     }
 
     #[test]
     fn a_field_that_is_not_understood_is_named() {
         for (output, field) in [
+            (json!({"Result": 7, "Revision": 2}), "Output.Revision"),
             (json!({"Payload": 7}), "Output.Payload"),
             (json!({"Value": 7, "Stale": false}), "Output.Stale"),
             (json!({"Result": 7, "Value": 0}), "Output.Value"),
@@ -321,7 +345,8 @@ mod tests {
             (json!({"Status": "queued"}), "Output.Status"),
             (json!({"Exists": "no"}), "Output.Exists"),
         ] {
-            assert_eq!(outcome(Expects::Reading, &output).unwrap_err().field, field);
+            let message = outcome(Expects::Reading, &output).unwrap_err().to_string();
+            assert!(message.starts_with(&format!("{field} is ")), "{message}");
         }
     }
 }

@@ -18,6 +18,7 @@
 //! runs in one file.
 
 use super::draft::{At, Draft, NEVER_NS};
+use super::fields::{Assumptions, FieldPolicy};
 use super::names::Names;
 use super::{Fallible, ImportOptions, Remark};
 use crate::history::edn::{Fault, Place};
@@ -37,6 +38,8 @@ pub(super) struct Rules {
     pub(super) symbols: Symbols,
     pub(super) names: Names,
     options: ImportOptions,
+    pub(super) fields: FieldPolicy,
+    pub(super) assumptions: Assumptions,
     pub(super) processes: paired::Reader,
     /// Events so far.
     count: usize,
@@ -65,6 +68,8 @@ impl Rules {
             symbols: Symbols::default(),
             names: Names::default(),
             options,
+            fields: FieldPolicy::default(),
+            assumptions: Assumptions::default(),
             processes: paired::Reader::default(),
             count: 0,
             line: 0,

@@ -1,7 +1,7 @@
 //! Reading ahead on other threads changes nothing: the same history, the same words about what is
 //! wrong, wherever the blocks are cut.
 
-use super::{Ahead, Format, ImportOptions, Values, read_over};
+use super::{Ahead, Events, Format, ImportOptions, Values, read_all};
 use crate::history::jsonl::ahead::Plan;
 use proptest::prelude::*;
 
@@ -19,7 +19,10 @@ const LINES: &str = r#"{"index":0,"time":1,"process":0,"type":"invoke","f":"writ
 #[test]
 fn a_torn_line_leaves_no_symbols() {
     let text = [LINES.trim_end().as_bytes(), b"\0"].concat();
-    let read = |reader| read_over(reader, "h", Format::Jsonl, ImportOptions::default()).unwrap();
+    let read = |reader| {
+        read_all(Events::over(reader, "h", Format::Jsonl, ImportOptions::default()), Format::Jsonl)
+            .unwrap()
+    };
     let alone = read(Ahead::alone(text.as_slice()));
     assert_eq!((alone.history.len(), alone.history.symbols.get("[]")), (7, None));
     for block_bytes in [1, 100, 4096] {
@@ -54,7 +57,7 @@ proptest! {
             text = [b"[", text.as_slice(), b"]"].concat();
         }
         let values = if format == Format::Jsonl { Values::Interned } else { Values::Canonical };
-        let read = |reader| read_over(reader, "h", format, ImportOptions { independent });
+        let read = |reader| read_all(Events::over(reader, "h", format, ImportOptions { independent }), format);
         let alone = read(Ahead::alone(text.as_slice()));
         let plan = Plan { block_bytes, blocks_max, values, in_runs: !independent };
         let ahead = read(Ahead::in_blocks(text.as_slice(), plan));

@@ -8,13 +8,15 @@ use checkers::audit::RollCall;
 use checkers_core::history::fault_action::{FaultAction, FaultKind};
 use checkers_core::history::notes::{FaultNote, FaultStep, Note, Phase};
 use checkers_core::history::{self, Event, EventType, History, Op, Process};
+use checkers_core::ranges::RangeRequest;
 use checkers_core::reason::Reason;
+use checkers_core::service::Record;
 use checkers_core::verdict::Verdict;
-use harness_case::TestCase;
 use nemesis::engine::FiredTrigger;
 use nemesis::fault::{Fault, Victims};
 use nemesis::registry::Verb;
 use serde_json::{Value, json};
+use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::time::Duration;
 use targets_core::environment::{NodeEvent, NodeNews};
@@ -42,12 +44,20 @@ pub(super) enum Outcome {
     Violated,
 }
 
-/// A branch is too short for the checks that judge whether a run has done enough.
-pub(super) fn judge(case: &TestCase, history: &History) -> Outcome {
+/// A branch is too short for the checks that judge whether a run has done enough. A user's
+/// checker runs only once, after the run.
+pub(super) fn judge(probes: &Probes<'_>, history: &History) -> Outcome {
+    let mut history = Cow::Borrowed(history);
+    if let Some(model) = &mut *probes.model.borrow_mut() {
+        let (result, history) = (model.check(&history, &|| false), history.to_mut());
+        let time_ns = history.events().last().map_or(0, |event| event.time_ns);
+        let event = result.to_event(time_ns, &mut history.symbols);
+        history.push(event);
+    }
     let mut outcome = Outcome::Passed;
-    for judgement in judge_in_memory(case, history).judgements {
+    for judgement in judge_in_memory(probes.case, &history).judgements {
         match judgement.verdict {
-            _ if ["vacuity", "progress"].contains(&&*judgement.checker) => {}
+            _ if ["vacuity", "progress", "custom"].contains(&&*judgement.checker) => {}
             Verdict::Valid => {}
             Verdict::Invalid { .. } => return Outcome::Violated,
             _ if judgement.has_reason(Reason::NotRecovered) => outcome = Outcome::NotRecovered,
@@ -58,6 +68,10 @@ pub(super) fn judge(case: &TestCase, history: &History) -> Outcome {
         }
     }
     outcome
+}
+
+fn last_written_key(request: &RangeRequest) -> Option<i64> {
+    request.changes().last().map(|(key, _)| *key)
 }
 
 pub(super) struct Branch<'a> {
@@ -104,6 +118,9 @@ impl<'a> Branch<'a> {
             }
             process = process.max(event.process.number().unwrap_or(0));
             last_key = last_key.max(event.key.and_then(|key| whole.text(key).parse().ok()));
+            let request =
+                RangeRequest::of_event(whole, event).filter(|_| event.kind == EventType::Invoke);
+            last_key = last_key.max(request.as_ref().and_then(last_written_key));
             history.push(*event);
         }
         let unhealed = history.model().faults.iter().filter(|fault| fault.ended.is_none());
@@ -214,7 +231,7 @@ impl<'a> Branch<'a> {
             return Outcome::Passed;
         }
         let is_serving = can_read && self.write(driver, stop);
-        let is_explained = || judge(self.probes.case, self.history()) == Outcome::Violated;
+        let is_explained = || judge(self.probes, self.history()) == Outcome::Violated;
         if !is_ready && !is_explained() {
             let seen =
                 json!({ "not_serving": Vec::from_iter(silent.iter().map(NodeId::to_string)) });
@@ -231,7 +248,7 @@ impl<'a> Branch<'a> {
         if is_serving {
             return self.read_final_state(driver, stop);
         }
-        match judge(self.probes.case, self.history()) {
+        match judge(self.probes, self.history()) {
             failed @ (Outcome::Violated | Outcome::NotRecovered) => failed,
             _ => Outcome::Inconclusive(NOT_SERVING.into()),
         }
@@ -244,7 +261,9 @@ impl<'a> Branch<'a> {
     ) -> Outcome {
         let case = self.probes.case;
         self.recorder.note(driver.now_ns(), &Note::Phase(Phase::Settle));
-        if !crate::verdict::run_checks::CURRENT_READS.contains(&case.claim) {
+        if !crate::verdict::run_checks::CURRENT_READS.contains(&case.claim)
+            && case.modelled_workload().is_none()
+        {
             driver.sleep(case.spec.settle);
         }
         self.recorder.note(driver.now_ns(), &Note::Phase(Phase::FinalReads));
@@ -256,7 +275,7 @@ impl<'a> Branch<'a> {
             // An unfinished history would excuse what is missing from its last reads.
             let mut finished = Recorder::continuing(self.history().clone(), case.spec.nodes);
             finished.note(driver.now_ns(), &Note::Phase(Phase::Done));
-            match judge(case, finished.history()) {
+            match judge(self.probes, finished.history()) {
                 // Where reads may be stale, a missing write is lost only after a deadline.
                 Outcome::Inconclusive(_) if can_read && waited <= case.checks().converge_within => {
                 }
@@ -274,8 +293,13 @@ impl<'a> Branch<'a> {
     }
 
     fn read_keys(&mut self, driver: &mut dyn NodeDriver, stop: &dyn Fn() -> bool) -> bool {
-        let last_key = self.last_key.or(Some(0));
-        let mut reads = self.probes.reads.iter().filter(|read| read.key <= last_key);
+        let probes = self.probes;
+        let first_key = |read: &Op| match RangeRequest::of(read) {
+            Some(RangeRequest::Scan(from, _)) if probes.case.workload.uses_ranges() => Some(from),
+            _ => read.key,
+        };
+        let last_key = self.last_key.max(probes.reads.iter().filter_map(|read| read.key).min());
+        let mut reads = probes.reads.iter().filter(|read| first_key(read) <= last_key);
         reads.all(|read| self.read_to_end(driver, read.clone(), stop))
     }
 
@@ -325,7 +349,10 @@ impl<'a> Branch<'a> {
             self.recorder.invoke(invoked_ns, process, node, op);
             let outcome = driver.invoke(node, op);
             self.recorder.complete(driver.now_ns(), process, node, op, &outcome);
-            self.last_key = self.last_key.max(op.key);
+            self.last_key = self
+                .last_key
+                .max(op.key)
+                .max(RangeRequest::of(op).as_ref().and_then(last_written_key));
             self.process += u32::from(matches!(outcome, history::Outcome::Info(_)));
             if let history::Outcome::Ok(_) = outcome {
                 return true;
@@ -337,7 +364,7 @@ impl<'a> Branch<'a> {
             let news = driver.environment().news();
             // The first failure is often a stale connection. The second may be a damaged value.
             let is_violated =
-                attempt == 1 && judge(self.probes.case, self.history()) == Outcome::Violated;
+                attempt == 1 && judge(self.probes, self.history()) == Outcome::Violated;
             if self.note_deaths(driver, news) || is_violated || is_late && attempt >= ATTEMPTS {
                 break;
             }

@@ -74,12 +74,13 @@ pub(crate) fn explore(
     stop: &dyn Fn() -> bool,
     progress: &mut Progress,
 ) -> Result<Exploration, Failure> {
-    if branch::judge(case, history) == Outcome::Violated {
+    let probes = &Probes::of(case, history)?;
+    if branch::judge(probes, history) == Outcome::Violated {
         return Ok(Exploration::default());
     }
     let (tried_classes, result) = Default::default();
     let rewinders = driver.nodes().iter().map(|_| Rewinder::default()).collect();
-    let (probes, stream) = (&Probes::of(case, history)?, case.seed.stream("crash states"));
+    let stream = case.seed.stream("crash states");
     let mut explorer = Explorer {
         probes,
         driver,

@@ -1,16 +1,19 @@
 //! The operations that test a recovery. They come from the recorded run, so they suit its workload:
-//! its final reads, and the writes that it began only after the crash. Pure.
+//! its final reads, and the writes that it began only after the crash.
 
+use crate::verdict::user_model::UserModel;
 use checkers::final_state::EVERY_NODE_NOTE;
 use checkers_core::history::notes::Phase;
 use checkers_core::history::{Datum, EventType, History, Op};
 use harness_case::TestCase;
 use harness_config::exit::Failure;
+use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
 pub(super) struct Probes<'a> {
     pub(super) case: &'a TestCase,
+    pub(super) model: RefCell<Option<UserModel>>,
     pub(super) reads: Vec<Op>,
     /// Those that succeeded, with the times of their invocations.
     pub(super) writes: Vec<(u64, Op)>,
@@ -50,17 +53,19 @@ impl<'a> Probes<'a> {
                 _ => {}
             }
         }
-        // After a crash a log is shorter, so its later polls begin elsewhere.
-        reads.retain(|op| op.f != "poll" || op.value == Datum::Int(0));
-        // A compare-and-set would expect a value that the crash has lost.
-        writes.retain(|(_, op)| {
-            op.f == "txn" || op.f != "cas" && !case.workload.looks.contains(&op.f)
-        });
+        if case.modelled_workload().is_none() {
+            // After a crash a log is shorter, so its later polls begin elsewhere.
+            reads.retain(|op| op.f != "poll" || op.value == Datum::Int(0));
+            // A compare-and-set would expect a value that the crash has lost.
+            writes.retain(|(_, op)| op.f != "cas");
+        }
+        writes.retain(|(_, op)| op.f == "txn" || !case.workload.looks.contains(&op.f));
         writes.sort_by_key(|(time_ns, _)| *time_ns);
         let file = case.system.configuration.map(|config| &config.description);
         let expected = crate::verdict::recovery::expectation(case, history);
         Ok(Self {
             case,
+            model: RefCell::new(UserModel::of(case)),
             reads,
             writes,
             first_response_ns,

@@ -2,9 +2,13 @@
 
 use super::{Check, Run, WithBudget};
 use crate::verdict::claims::{RunClaims, with_article};
+use crate::verdict::records::ModelResult;
+use checkers::ranges;
 use checkers_core::history::History;
-use checkers_core::service::verify;
-use checkers_core::verdict::Judgement;
+use checkers_core::ranges::ATOMIC_SCANS;
+use checkers_core::reason::Reason;
+use checkers_core::service::{Record, verify};
+use checkers_core::verdict::{Judgement, Verdict};
 use targets_systems::catalogue::Interface;
 use workloads::catalogue::runs_test_commands;
 use workloads::eventual::{EVENTUAL, questions_left};
@@ -23,7 +27,9 @@ pub(super) fn judge_workload(run: &Run<'_>, with_budget: WithBudget<'_>) -> Vec<
     }
     let may_lag = run.tolerates_backlog && [EVENTUAL, "convergence"].contains(&run.claims.claim);
     let conclude = |mut result| {
-        if let Some(state) = run.final_state.as_ref().filter(|_| may_lag) {
+        if let Some(state) =
+            run.final_state.as_ref().filter(|_| may_lag && !run.claims.workload.uses_ranges())
+        {
             state.excuse_backlog(&mut result);
         }
         // The requests of a test command are not recorded.
@@ -57,6 +63,17 @@ pub(crate) fn judge_model(
     sentence: &str,
     give_budget: WithBudget<'_>,
 ) -> Vec<Judgement> {
+    if claims.workload.uses_ranges() {
+        let has_atomic_scans = claims.settings.option(ATOMIC_SCANS) == Some("true");
+        let claims = &ranges::Claims { sentence, model: claims.claim, has_atomic_scans };
+        let keys = claims
+            .constrains_reads()
+            .then(|| give_budget(&|budget| ranges::check_keys(claims, history, budget)));
+        let are_valid = keys.iter().all(|it| it.verdict == Verdict::Valid);
+        let across =
+            give_budget(&|budget| ranges::check_across_keys(claims, history, are_valid, budget));
+        return keys.into_iter().chain([across]).collect();
+    }
     let mut questions = (claims.workload.questions)(claims.settings);
     if claims.claim == EVENTUAL {
         questions = questions_left(questions);
@@ -70,6 +87,26 @@ pub(crate) fn judge_model(
         judgement
     };
     questions.iter().map(judge).collect()
+}
+
+pub(super) struct Model;
+
+impl Check for Model {
+    const NAME: &str = ModelResult::NAME;
+    const ABOUT: &str =
+        "the operations of `[workload]` are linearizable with respect to its `model`";
+    const NEEDS: &[&str] = &[ModelResult::NAME];
+
+    fn judge(run: &Run<'_>) -> Option<Judgement> {
+        run.case?.modelled_workload()?;
+        let missing =
+            || Self::doubt(Reason::IncompleteRun, "the run ended before its model ran".into());
+        Some(
+            ModelResult::all_in(run.history)
+                .last()
+                .map_or_else(missing, |(_, it)| run.of_answers(it.0)),
+        )
+    }
 }
 
 pub(super) struct Durability;

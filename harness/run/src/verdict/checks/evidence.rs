@@ -9,6 +9,7 @@ use checkers_core::reason::Reason;
 use checkers_core::service::Record;
 use checkers_core::vacuity::{self, Expected};
 use checkers_core::verdict::Judgement;
+use workloads::user_operations::UserOperations;
 
 pub(super) struct Vacuity;
 
@@ -36,7 +37,9 @@ pub(crate) fn judge_vacuity(
             && workloads::catalogue::has_final_reads(claims.workload, claims.settings, history),
         faults_planned: claims.faults_planned,
     };
-    let looks = claims.workload.looks;
+    // Where no final operation reads a key, none is expected.
+    let reads_keys = UserOperations::of(claims.settings).map_or(true, |it| it.reads_keys_finally());
+    let looks = if reads_keys { claims.workload.looks } else { claims.workload.functions };
     match faults {
         Some(it) if claims.workload.functions.is_empty() => {
             vacuity::check_only_faults(history, (it.requested, it.observed), it.reasons)

@@ -22,6 +22,7 @@ use std::collections::BTreeMap;
 
 /// The checks that follow those of the workload, in the order of their results.
 const CHECKS: &[Entry] = &[
+    entry::<data::Model>(),
     entry::<availability::Liveness>(),
     entry::<nodes::Elections>(),
     entry::<nodes::Assertions>(),

@@ -50,6 +50,15 @@ impl Grammar {
             shaped.spec.value_size = largest.map(|bytes| (bytes / 4, bytes));
             shaped.spec.rate = Some(self.scaled(if load == Load::Heavy { 1000 } else { 200 }));
         }
+        // Some operations hide what others expose (swarm testing, Groce et al. 2012).
+        if case.may_omit_functions() && extreme.is_none() && stream.below(2) == 0 {
+            let omitted = case.workload.functions.iter().copied().filter(|_| stream.below(3) == 0);
+            let (omitted, mut subset) = (Vec::from_iter(omitted).join(","), shaped.clone());
+            set_unless_given(&mut subset.spec, WorkloadOption::WITHOUT.name, &omitted);
+            if let (Ok(case), false) = (self.admission.admit(subset), omitted.is_empty()) {
+                return Ok(case);
+            }
+        }
         // A workload may need more keys or other operations.
         self.admission.admit(shaped).or_else(|_| self.admission.admit(loaded))
     }

@@ -8,6 +8,7 @@ use crate::answer::{silence, success, unreadable};
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD as BASE64;
 use checkers_core::history::{Datum, Op, Outcome};
+use checkers_core::ranges::{Entry, RangeRequest};
 use checkers_core::watch::{COMPACT, COMPACTED, DELETE, GET, GRANT, KEEP_ALIVE, PUT, WATCH};
 use hyper::header::HeaderMap;
 use serde_json::{Value, json};
@@ -81,13 +82,26 @@ pub(super) fn parse(status: u16, body: &[u8]) -> Result<Value, GatewayError> {
 }
 
 impl Plan {
-    /// The name of a key in base64, as the file's `read` has it.
-    pub(super) fn etcd_key(&self, key: Option<i64>) -> Result<Value, GatewayError> {
+    /// The body of the file's `read`.
+    fn etcd_read(&self, key: Option<i64>) -> Result<Value, GatewayError> {
         let read = Op { f: "read", key: key.or(Some(UNUSED_KEY)), value: Datum::Nil };
         let message = self.table("read").and_then(|(_, it)| self.fill(it, &read, ""));
         let body = message.and_then(|it| serde_json::from_slice::<Value>(&it.body).ok());
-        body.and_then(|it| it.get("key").cloned())
+        body.filter(|it| it.get("key").is_some())
             .ok_or(GatewayError::NotSent("the body of [client.read] has no key"))
+    }
+
+    /// The name of a key in base64, as the file's `read` has it.
+    pub(super) fn etcd_key(&self, key: Option<i64>) -> Result<Value, GatewayError> {
+        Ok(self.etcd_read(key)?["key"].take())
+    }
+
+    fn etcd_change(&self, (key, value): Entry) -> Result<Value, GatewayError> {
+        let key = self.etcd_key(Some(key))?;
+        Ok(match value.map(|it| BASE64.encode(self.encoding.value(it))) {
+            Some(value) => json!({ "request_put": { "key": key, "value": value } }),
+            None => json!({ "request_delete_range": { "key": key } }),
+        })
     }
 
     /// The value of a key-value pair as text, which is empty if it cannot be decoded.
@@ -115,6 +129,15 @@ impl HttpClient {
     }
 
     async fn result_of(&mut self, op: &Op, to: (usize, Instant)) -> Result<Value, GatewayError> {
+        match RangeRequest::of(op) {
+            Some(RangeRequest::Scan(first, end)) => return self.scan(first, end, to).await,
+            Some(RangeRequest::Batch(entries)) => {
+                let changes = entries.into_iter().map(|it| self.plan.etcd_change(it));
+                let body = json!({ "success": changes.collect::<Result<Value, _>>()? });
+                return self.post("kv/txn", body, to).await;
+            }
+            Some(RangeRequest::Delete(_)) | None => {}
+        }
         let (key, argument) =
             (self.plan.etcd_key(op.key)?, op.value.to_json().as_i64().unwrap_or_default());
         let revision = |response: &Value| response["header"]["revision"].clone();
@@ -145,6 +168,25 @@ impl HttpClient {
             KEEP_ALIVE => self.keep_alive(&argument.to_string(), key, to).await?.into(),
             _ => revision(&self.post("kv/range", json!({ "key": key }), to).await?),
         })
+    }
+
+    /// It has the options of a read. A key outside the range stays in base64, and so unreadable.
+    async fn scan(
+        &mut self,
+        first: i64,
+        end: i64,
+        to: (usize, Instant),
+    ) -> Result<Value, GatewayError> {
+        let mut body = self.plan.etcd_read(Some(first))?;
+        (body["range_end"], body["limit"]) = (self.plan.etcd_key(Some(end))?, 0.into());
+        let names: Vec<_> =
+            (first..=end).map(|key| self.plan.etcd_key(Some(key))).collect::<Result<_, _>>()?;
+        let found = self.post("kv/range", body, to).await?;
+        let to_entry = |pair: &Value| {
+            let key = (first..).zip(&names).find(|(_, name)| **name == pair["key"]);
+            vec![key.map_or(pair["key"].clone(), |(key, _)| key.into()), self.plan.etcd_value(pair)]
+        };
+        Ok(found["kvs"].as_array().into_iter().flatten().map(to_entry).collect())
     }
 
     async fn keep_alive(

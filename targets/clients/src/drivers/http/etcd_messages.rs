@@ -157,7 +157,10 @@ messages! {
         4 version: optional int64, 5 create_revision: optional int64,
         6 mod_revision: optional int64, 7 value: optional bytes
     }
-    TxnOperation { 2 request_put: optional message PutRequest }
+    TxnOperation {
+        2 request_put: optional message PutRequest,
+        3 request_delete_range: optional message DeleteRequest
+    }
     TxnResult { 2 response_put: optional message Acknowledgement }
     TxnRequest { 1 compare: repeated message Compare, 2 success: repeated message TxnOperation }
     TxnResponse {

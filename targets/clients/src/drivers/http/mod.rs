@@ -46,6 +46,7 @@ use base64::prelude::BASE64_STANDARD as BASE64;
 use bytes::Bytes;
 use checkers_core::history::{Datum, Op, Outcome};
 use checkers_core::integrity::is_unreadable;
+use checkers_core::ranges::{self, DELETE, SCAN};
 use checkers_core::watch;
 use conditions::Condition;
 use etcd_messages::Decoder;
@@ -109,6 +110,9 @@ impl ClientDriver for Driver {
         if without_password(&origin) != origin {
             return Err(ConfigError::LiteralPassword { key: address_key(client) });
         }
+        if is_etcd(client) && client.request(DELETE).is_some() {
+            return Err("[client.delete] is built in for etcd; list it in `functions`".into());
+        }
         Login::declared(client)?;
         if is_encrypted(client) {
             check_tls_keys(client, "https")?;
@@ -124,7 +128,16 @@ impl ClientDriver for Driver {
         by_operations(system, |f| self.has(client, f))
     }
 
+    fn supports_ranges(&self) -> bool {
+        true
+    }
+
     fn has(&self, client: &ClientConfig, function: &str) -> bool {
+        if ranges::FUNCTIONS.contains(&function) {
+            let is_built_in =
+                is_etcd(client) || function == DELETE && signing::stores_objects(client);
+            return client.request(function).is_some() || is_built_in && client.allows(function);
+        }
         if watch::FUNCTIONS.contains(&function) {
             return self.finds_leader(client) && etcd_gateway::offers(client, function);
         }
@@ -271,8 +284,12 @@ impl Plan {
         let plain = |json: &serde_json::Value| {
             json.as_str().map_or_else(|| json.to_string(), str::to_owned)
         };
+        let key = |key: i64| format!("{}{key}", self.encoding.prefix(""));
         let place = |name: &str, argument: Option<&str>| match (name, &op.value) {
-            ("key", _) => op.key.map(|key| format!("{}{key}", self.encoding.prefix(""))),
+            ("key", _) => op.key.map(key),
+            ("from", Datum::Pair(from, _)) if op.f == SCAN => Some(key(*from)),
+            ("to", Datum::Pair(_, to)) if op.f == SCAN => Some(key(*to)),
+            ("last", Datum::Pair(_, to)) if op.f == SCAN => Some(key(to.saturating_sub(1))),
             ("value", value) => {
                 let value = self.encoding.argument(op.f, value.to_json());
                 value.pointer(argument.unwrap_or_default()).map(plain)
@@ -470,7 +487,15 @@ impl Plan {
                 _ => silence(self.interface, op, "the response is too long".to_owned()),
             };
         }
-        let decode = |text: String| self.encoding.decode(&text).into_owned();
+        let decode = |mut text: String| {
+            if (self.interface, op.f) == (Interface::Kv, SCAN)
+                && let Ok(mut entries) = crate::exact_json::parse(&text)
+            {
+                self.encoding.decode_entries(&mut entries);
+                text = entries.to_string();
+            }
+            self.encoding.decode(&text).into_owned()
+        };
         let mut outcome =
             table.outcome_with(self.interface, op, heard, &|name| response.header(name), &decode);
         // Without a declared length, only the server's survival shows that the body is complete.
@@ -491,13 +516,14 @@ impl Client for HttpClient {
         if op.f == LEADER {
             return self.etcd_status(node, deadline).await;
         }
-        if op.f == REMOVE && self.plan.signer.is_some() {
+        let is_built_in = self.plan.interface == Interface::Kv && self.plan.table(op.f).is_none();
+        if (op.f == REMOVE || op.f == DELETE && is_built_in) && self.plan.signer.is_some() {
             return self.delete_object(node, op, deadline).await;
         }
         if op.f == REMOVE {
             return self.remove_from_etcd(node, op, deadline).await;
         }
-        if self.plan.interface == Interface::Kv && watch::FUNCTIONS.contains(&op.f) {
+        if is_built_in && (watch::FUNCTIONS.contains(&op.f) || ranges::FUNCTIONS.contains(&op.f)) {
             return self.invoke_with_revisions(node, op, deadline).await;
         }
         self.perform_with_conditions(node, op, deadline).await

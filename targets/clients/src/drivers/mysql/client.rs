@@ -3,6 +3,7 @@
 use super::super::address::NodeUrl;
 use super::super::sql::transaction::Variety;
 use super::super::tls::Tls;
+use super::super::typed_request::TypedRequest;
 use super::super::wire::version_outcome;
 use super::super::{ConfigError, Connection, LEADER, VERSION};
 use super::PORT;
@@ -17,7 +18,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use targets_core::address_book::AddressBook;
 use targets_core::client::{AnyClient, Client};
-use targets_core::interfaces::{Answer, Interface};
+use targets_core::interfaces::Interface;
 use targets_core::links::NodeId;
 use targets_core::remote_client::ClientOptions;
 use targets_core::tap::Tap;
@@ -133,7 +134,7 @@ impl Client for MysqlClient {
             self.sessions[node] = Some(session);
             return Outcome::Ok(if is_primary { Datum::Int(0) } else { Datum::Nil });
         }
-        let Some(request) = self.plan.interface.request(op) else {
+        let Some(request) = TypedRequest::of(self.plan.interface, op) else {
             return Outcome::Fail("unsupported operation".into());
         };
         // A session that is dropped takes its transaction with it.
@@ -144,7 +145,7 @@ impl Client for MysqlClient {
             (&self.plan.tap, &done)
         {
             tap.note(
-                format!("{request:?}"),
+                request.to_string(),
                 done.as_ref().map_or_else(ToString::to_string, |_| "committed".to_owned()),
             );
         }
@@ -157,9 +158,8 @@ impl Client for MysqlClient {
             }
         };
         self.sessions[node] = is_reusable.then_some(session);
-        match done.map(|reply| request.answer(op, reply)) {
-            Ok(Answer::Settled(outcome)) => outcome,
-            Ok(Answer::Elsewhere(_)) => request.silence("redirected"),
+        match done {
+            Ok(reply) => request.outcome(op, reply),
             Err(SqlError::Unreadable(rows)) => unreadable(self.plan.interface, op, &rows),
             Err(error) if is_open && !error.is_definite() => request.silence(error.to_string()),
             Err(error) => Outcome::Fail(error.to_string().into()),

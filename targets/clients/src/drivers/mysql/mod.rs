@@ -56,6 +56,14 @@ impl ClientDriver for Driver {
         Some("tribunal_keys WHERE k = {key}".to_owned())
     }
 
+    fn supports_ranges(&self) -> bool {
+        true
+    }
+
+    fn has(&self, client: &ClientConfig, function: &str) -> bool {
+        client.allows(function)
+    }
+
     fn removes_keys(&self, _: &ClientConfig) -> bool {
         true
     }

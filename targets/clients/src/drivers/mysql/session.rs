@@ -3,6 +3,7 @@
 
 use super::super::sql::statements::{self, Dialect};
 use super::super::sql::transaction::{ErrorKind, Statements, Variety};
+use super::super::typed_request::TypedRequest;
 use super::errors::SqlError;
 use crate::description::Isolation;
 use futures_util::FutureExt;
@@ -131,14 +132,23 @@ impl Session {
     pub(super) async fn carry_out(
         &mut self,
         variety: &Variety,
-        request: &Request,
+        request: &TypedRequest,
     ) -> Result<Reply, SqlError> {
         self.has_sent_commit = false;
         self.query("START TRANSACTION").await?;
         let reply = match request {
-            Request::Txn(TxnRequest(steps)) => variety.run(self, steps).await?,
-            Request::Kv(request) => self.kv(*request).await?,
-            Request::Bank(request) => self.bank(*request).await?,
+            TypedRequest::Plain(Request::Txn(TxnRequest(steps))) => {
+                variety.run(self, steps).await?
+            }
+            TypedRequest::Plain(Request::Kv(request)) => self.kv(*request).await?,
+            TypedRequest::Plain(Request::Bank(request)) => self.bank(*request).await?,
+            TypedRequest::Range(request) => {
+                let mut rows = Vec::new();
+                for statement in DIALECT.range_statements(request) {
+                    rows = self.query(&statement).await?;
+                }
+                parse(&rows, |rows| statements::range_reply(request, rows))?
+            }
             _ => Reply::Refused("unsupported operation".into()),
         };
         self.has_sent_commit = !matches!(reply, Reply::Refused(_));

@@ -7,6 +7,7 @@
 use super::super::sql::transaction::Variety;
 use super::super::tls::Tls;
 use super::super::transport::connect;
+use super::super::typed_request::TypedRequest;
 use super::super::wire::version_outcome;
 use super::super::{ConfigError, Connection, LEADER, VERSION};
 use super::address::{Address, SslMode};
@@ -19,7 +20,7 @@ use checkers_core::history::{Datum, Op, Outcome};
 use std::sync::Arc;
 use targets_core::address_book::AddressBook;
 use targets_core::client::{AnyClient, Client};
-use targets_core::interfaces::{Answer, Interface, Request};
+use targets_core::interfaces::Interface;
 use targets_core::links::NodeId;
 use targets_core::remote_client::ClientOptions;
 use targets_core::tap::Tap;
@@ -87,7 +88,7 @@ impl Client for PostgresClient {
                 .await
                 .map_or_else(|why| Outcome::Info(why.into()), Outcome::Ok);
         }
-        let Some(request) = self.plan.interface.request(op) else {
+        let Some(request) = TypedRequest::of(self.plan.interface, op) else {
             return Outcome::Fail("unsupported operation".into());
         };
         let deadline = Instant::now() + self.options.op_timeout;
@@ -103,7 +104,7 @@ impl Client for PostgresClient {
             Ok(Ok(reply)) => {
                 let said = "committed".to_owned();
                 self.sessions[usize::from(node.0)] = Some(session);
-                (request.answer(op, reply), said)
+                (request.outcome(op, reply), said)
             }
             Ok(Err(refusal)) => {
                 // The transaction is still open after a statement that failed. A new session
@@ -114,7 +115,7 @@ impl Client for PostgresClient {
                     self.sessions[usize::from(node.0)] = Some(session);
                 }
                 let said = refusal.text().to_owned();
-                (Answer::Settled(outcome(&request, progress, &refusal)), said)
+                (outcome(&request, progress, &refusal), said)
             }
             // The session is dropped, and with it the transaction.
             Err(_) => {
@@ -127,15 +128,12 @@ impl Client for PostgresClient {
         if let Some(tap) = &self.plan.tap {
             tap.note(spoken(&request), said);
         }
-        match answer {
-            Answer::Settled(outcome) => outcome,
-            Answer::Elsewhere(_) => request.silence("redirected"),
-        }
+        answer
     }
 }
 
 /// What an error means for the operation that it ended.
-fn outcome(request: &Request, progress: Progress, refusal: &Refusal) -> Outcome {
+fn outcome(request: &TypedRequest, progress: Progress, refusal: &Refusal) -> Outcome {
     let why = refusal.text().to_owned();
     match progress {
         Progress::Committing if !refusal.is_definite() => request.silence(why),
@@ -213,7 +211,7 @@ mod tests {
     fn only_a_commit_that_may_have_been_heard_leaves_a_question_open() {
         let said = |writes: bool, progress: Progress, code: Option<&str>| {
             let step = if writes { Micro::Append(1, 2) } else { Micro::Read(1) };
-            let request = Request::Txn(TxnRequest(vec![step]));
+            let request = super::TypedRequest::Plain(Request::Txn(TxnRequest(vec![step])));
             assert_eq!(Interface::Txn.name(), "txn");
             match outcome(&request, progress, &Refusal::new(code, "why")) {
                 Outcome::Ok(_) => "ok",

@@ -82,7 +82,7 @@ impl Rows {
         })
     }
 
-    fn read<T>(&self, parse: impl FnOnce(&[Row]) -> Option<T>) -> Result<T, Refusal> {
+    pub(super) fn read<T>(&self, parse: impl FnOnce(&[Row]) -> Option<T>) -> Result<T, Refusal> {
         parse(&self.rows).ok_or_else(|| {
             let show = |row: &Row| {
                 let columns: Vec<_> =

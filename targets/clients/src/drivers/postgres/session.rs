@@ -6,9 +6,10 @@
 //! server's session: every transaction names its isolation level and its settings, and no statement
 //! is prepared.
 
-use super::super::sql::statements::{Dialect, Row};
+use super::super::sql::statements::{Dialect, Row, range_reply};
 use super::super::sql::transaction::{ErrorKind, Statements, Variety};
 use super::super::transport::Transport;
+use super::super::typed_request::TypedRequest;
 use super::address::Address;
 use super::errors::Refusal;
 use super::rows::Rows;
@@ -145,10 +146,19 @@ impl Session {
     pub(super) async fn carry_out(
         &self,
         variety: &Variety,
-        request: &Request,
+        request: &TypedRequest,
         progress: &mut Progress,
     ) -> Result<Reply, Refusal> {
         self.ration.renew();
+        let request = match request {
+            TypedRequest::Plain(request) => request,
+            TypedRequest::Range(request) => {
+                *progress = Progress::Committing;
+                let rows =
+                    self.query_and_commit(&DIALECT.range_statements(request).join("; ")).await?;
+                return rows.read(|rows| range_reply(request, rows));
+            }
+        };
         match request {
             Request::Txn(TxnRequest(steps)) => self.txn(variety, steps, progress).await,
             Request::Kv(request) => self.kv(*request, progress).await,
@@ -257,8 +267,10 @@ impl Statements for &Session {
 }
 
 /// What is said for a request, as a person would write it.
-pub(super) fn spoken(request: &Request) -> String {
-    let Request::Txn(TxnRequest(steps)) = request else { return format!("{request:?}") };
+pub(super) fn spoken(request: &TypedRequest) -> String {
+    let TypedRequest::Plain(Request::Txn(TxnRequest(steps))) = request else {
+        return request.to_string();
+    };
     let steps = steps.iter().map(|step| match step {
         Micro::Read(key) => format!("SELECT key {key}; "),
         Micro::Write(key, value) => format!("UPDATE key {key} = {value}; "),

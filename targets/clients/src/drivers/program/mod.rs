@@ -68,6 +68,10 @@ impl ClientDriver for Driver {
         by_operations(system, |f| self.has(client, f))
     }
 
+    fn supports_ranges(&self) -> bool {
+        true
+    }
+
     fn has(&self, client: &ClientConfig, function: &str) -> bool {
         match client.get::<Vec<String>>("functions").filter(|known| !known.is_empty()) {
             Some(known) => {
@@ -198,7 +202,12 @@ impl ProgramClient {
             }
         };
         match process.ask(op, encoding, self.options.op_timeout, shown).await {
-            Ok(heard) => heard.into_outcome(interface, op, encoding),
+            Ok(heard) => heard.into_outcome(
+                interface,
+                op,
+                encoding,
+                self.plan.functions.iter().any(|f| f == WATCH),
+            ),
             Err(why) => silence(interface, op, why.to_owned()),
         }
     }

@@ -14,6 +14,7 @@ use super::super::encoding::Encoding;
 use super::super::login_refused;
 use super::super::wire::NoReply;
 use super::answer::Answer;
+use checkers_core::ranges::Entry;
 use targets_core::interfaces::counter::CounterRequest;
 use targets_core::interfaces::ids::IdsRequest;
 use targets_core::interfaces::kv::KvRequest;
@@ -158,6 +159,27 @@ pub(super) fn reply(request: &Request, answers: &[Answer]) -> Result<Reply, NoRe
                 None => success(request, last).ok_or_else(|| NoReply::Unreadable(last.to_string())),
             }
         }
+    }
+}
+
+pub(super) fn changes(entries: &[Entry], encoding: &Encoding) -> Vec<Command> {
+    let to_command = |(key, value): &Entry| match value {
+        Some(value) => command("SET", &[&name(key, encoding), &encoding.value(*value)]),
+        None => command("DEL", &[&name(key, encoding)]),
+    };
+    entries.iter().map(to_command).collect()
+}
+
+/// The last answer is that of a single `DEL`, or of `EXEC`.
+pub(super) fn reply_to_changes(answers: &[Answer]) -> Result<Reply, NoReply> {
+    let is_done = |answer: &Answer| is_ok(answer) || matches!(answer, Answer::Number(0 | 1));
+    match answers.last().expect("a request has a command") {
+        Answer::Number(0 | 1) => Ok(Reply::Done),
+        Answer::List(results) if results.iter().all(is_done) => Ok(Reply::Done),
+        last @ Answer::Error(why) if is_definite(last) => {
+            Ok(Reply::Refused(answers.iter().find_map(error).unwrap_or(why).clone().into()))
+        }
+        last => Err(NoReply::Indefinite(format!("{:.200}", last.to_string()))),
     }
 }
 

@@ -22,6 +22,7 @@ use super::{
 use crate::description::{Start, without_password};
 use crate::seat::Seat;
 use answer::Answer;
+use checkers_core::ranges::{BATCH, RangeRequest, SCAN};
 use std::net::SocketAddr;
 use targets_core::client::AnyClient;
 use targets_core::interfaces::{Interface, Reply, Request};
@@ -88,6 +89,17 @@ impl ClientDriver for Driver {
 
     fn key_pattern(&self, client: &ClientConfig, interface: Interface) -> Option<String> {
         Some(command::key_pattern(interface, &Encoding::of(client)))
+    }
+
+    fn supports_ranges(&self) -> bool {
+        true
+    }
+
+    /// Its keys have no order, and those of a cluster are in different slots.
+    fn has(&self, client: &ClientConfig, function: &str) -> bool {
+        client.allows(function)
+            && function != SCAN
+            && (function != BATCH || client.get("follow-moved") != Some(true))
     }
 
     fn removes_keys(&self, _: &ClientConfig) -> bool {
@@ -229,6 +241,23 @@ impl Dialect for Redis {
             Some(Answer::Error(error)) => Err(NoReply::Indefinite(error)),
             _ => Ok(()),
         }
+    }
+
+    async fn change(
+        &self,
+        wire: &mut Wire,
+        _: (&mut (), &mut ()),
+        request: &RangeRequest,
+    ) -> Result<Reply, NoReply> {
+        let mut commands = command::changes(&request.changes(), &self.encoding);
+        if matches!(request, RangeRequest::Batch(_)) {
+            // A server that rejects MULTI would execute the commands behind it one by one.
+            if let [Answer::Error(why)] = &exchange(wire, &[vec!["MULTI".to_owned()]]).await?[..] {
+                return Ok(Reply::Refused(why.clone().into()));
+            }
+            commands.push(vec!["EXEC".to_owned()]);
+        }
+        command::reply_to_changes(&exchange(wire, &commands).await?)
     }
 
     async fn begin(

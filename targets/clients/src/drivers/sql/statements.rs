@@ -1,6 +1,8 @@
 //! The text of statements. Nothing but numbers is ever put into one. Pure.
 
 use super::forms::{INDEXES, SqlForms, TABLES};
+use checkers_core::ranges::RangeRequest;
+use targets_core::interfaces::{Reply, Value};
 
 /// With the forms `tables` or `indexes`, keys live in these. Their column `alias` repeats the key.
 const VARIED_TABLES: [&str; 3] = ["tribunal_keys_0", "tribunal_keys_1", "tribunal_keys_2"];
@@ -19,6 +21,41 @@ pub(in super::super) struct Dialect {
     pub(in super::super) on_conflict: &'static str,
     /// Makes an `INSERT` skip a row that exists.
     pub(in super::super) ignoring_conflict: fn(&str) -> String,
+}
+
+impl Dialect {
+    /// The statements of its transaction.
+    pub(in super::super) fn range_statements(&'static self, request: &RangeRequest) -> Vec<String> {
+        let column = self.key_column;
+        match request {
+            RangeRequest::Delete(key) => vec![Row::plain(self, *key).delete()],
+            RangeRequest::Scan(from, to) => vec![format!(
+                "SELECT {column}, register FROM {PLAIN_TABLE} WHERE {column} >= {from} AND \
+                 {column} < {to} ORDER BY {column}"
+            )],
+            // The delete of an absent row takes no lock, so each row is written first.
+            RangeRequest::Batch(entries) => {
+                Vec::from_iter(entries.iter().flat_map(|(key, value)| {
+                    let row = Row::plain(self, *key);
+                    let upsert = row.upsert(&row.change(false, value.unwrap_or(-1)));
+                    [upsert].into_iter().chain(value.is_none().then(|| row.delete()))
+                }))
+            }
+        }
+    }
+}
+
+/// What the rows of those statements mean; nothing if they cannot return them.
+pub(in super::super) fn range_reply(
+    request: &RangeRequest,
+    rows: &[Vec<Option<String>>],
+) -> Option<Reply> {
+    let RangeRequest::Scan(..) = request else { return Some(Reply::Done) };
+    let integer = |column: &Option<String>| column.as_ref()?.parse().ok().map(Value::Int);
+    let entries = rows
+        .iter()
+        .map(|row| Some(Value::List(vec![integer(row.first()?)?, integer(row.get(1)?)?])));
+    Some(Reply::Value(Value::List(entries.collect::<Option<_>>()?)))
 }
 
 impl SqlForms {

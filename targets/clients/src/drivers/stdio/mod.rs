@@ -70,6 +70,10 @@ impl ClientDriver for Driver {
         by_operations(system, |f| self.has(client, f))
     }
 
+    fn supports_ranges(&self) -> bool {
+        true
+    }
+
     fn has(&self, client: &ClientConfig, function: &str) -> bool {
         super::program::DRIVER.has(client, function)
     }
@@ -148,6 +152,6 @@ impl Client for StdioClient {
             );
         }
         self.connections[node] = Some(connection);
-        response.into_outcome(self.interface, op, &self.encoding)
+        response.into_outcome(self.interface, op, &self.encoding, false)
     }
 }

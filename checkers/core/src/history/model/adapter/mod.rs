@@ -66,6 +66,7 @@ const RECORDS: &[&str] = &[
     "exec",
     "exploration",
     "invariant",
+    "model-program",
     "panic",
     "probes",
     "roll-call",

@@ -1,0 +1,180 @@
+//! Linearizability with respect to a model that is a program, in any language.
+
+mod adapter;
+mod hints;
+mod protocol;
+mod sanity;
+#[cfg(test)]
+mod tests;
+
+pub use protocol::Transport;
+
+use crate::engine::{Engine, Found, Limits, Outcome};
+use crate::model::Part;
+use crate::rounds::Rounds;
+use crate::{Question, Semantics, calls, conclude, frontier};
+use adapter::{Adapter, Cache, Op};
+use checkers_core::budget::Budget;
+use checkers_core::history::{EventType, History};
+use checkers_core::reason::Reason;
+use checkers_core::vacuity::UNTESTED;
+use checkers_core::verdict::{Evidence, Judgement, OrderEvidence, VIOLATED_FIGURE, Verdict};
+use checkers_core::words::quoted;
+use protocol::{CHARS_MAX, ModelError};
+use std::sync::{Mutex, OnceLock, PoisonError};
+
+/// The name of the check.
+pub const CHECKER: &str = "model-program";
+const UNCHECKED_FIGURE: &str = "results that the model ignores";
+/// A hard part would otherwise hide the violation of an easy one for minutes.
+const FIRST_SHARE: u64 = 1 << 15;
+/// Each may cost a request, so the search for small evidence gets fewer than usual.
+const EVIDENCE_CONFIGURATIONS_MAX: u64 = 1_000_000;
+
+/// What the user has said about the operations outside the program.
+#[derive(Debug, Default)]
+pub struct Declarations {
+    /// The functions that change nothing, unless the program says otherwise.
+    pub read_only: Vec<String>,
+    /// A JSON pointer to the revision in a result.
+    pub order: Option<String>,
+}
+
+/// A model program, with what it has answered so far. It checks one history at a time.
+pub struct ProgramModel {
+    transport: Box<dyn Transport>,
+    declared: Declarations,
+    cache: Mutex<Cache>,
+}
+
+impl std::fmt::Debug for ProgramModel {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        self.declared.fmt(f)
+    }
+}
+
+impl ProgramModel {
+    /// Nothing is asked before the first check.
+    pub fn new(transport: Box<dyn Transport>, declared: Declarations) -> Self {
+        Self { transport, declared, cache: Mutex::new(Cache::new()) }
+    }
+
+    /// Judges a history. If the program misbehaves, the verdict is `unknown`.
+    pub fn check(&mut self, claim: &str, history: &History, budget: &Budget<'_>) -> Judgement {
+        // The cache and the search get half of the memory each.
+        let budget = &Budget { bytes_max: budget.bytes_max / 2, ..*budget };
+        let cache = self.cache.get_mut().unwrap_or_else(PoisonError::into_inner);
+        if cache.bytes() > budget.bytes_max / 4 {
+            *cache = Cache::new();
+        }
+        let question = Question { claim, semantics: &Semantics::STRICT };
+        let mut judgement = match protocol::init(&*self.transport) {
+            Ok(greeting) => {
+                let adapter = Adapter { program: self, greeting, budget, failure: OnceLock::new() };
+                adapter.judge(&question, history)
+            }
+            Err(error) => self.describe_failure(&question, &error, "its initial state"),
+        };
+        judgement.figures.retain(|(name, _)| name != "semantics");
+        Judgement { checker: CHECKER.to_owned(), ..judgement }
+    }
+
+    fn describe_failure(
+        &self,
+        question: &Question<'_>,
+        error: &ModelError,
+        request: &str,
+    ) -> Judgement {
+        let mut why = format!("the model {error}; it was asked for {request}");
+        let output = self.transport.error_output();
+        if !output.is_empty() {
+            why += &format!("; its error output ends with: {}", quoted(&output, usize::MAX));
+        }
+        question.judgement(Verdict::Unknown { why }, Vec::new()).with_reason(match error {
+            ModelError::OutOfTime => Reason::CheckTimedOut,
+            ModelError::TooManyStates(_) => Reason::Undecided,
+            _ => Reason::ModelFailed,
+        })
+    }
+}
+
+impl Adapter<'_> {
+    /// After a failure of the program, nothing is decided.
+    fn search(&self, part: &Part<Op>, history: &History, limits: &Limits<'_>) -> Found {
+        let undecided = Found {
+            outcome: Outcome::Spent { placed: 0 },
+            engine: Engine::Search,
+            configurations: 0,
+            order: None,
+        };
+        if self.failure.get().is_some() {
+            return undecided;
+        }
+        let hints = hints::of(part, history, self.program.declared.order.as_deref());
+        let found = frontier::search_with_hints(self, part, &hints, limits);
+        if self.failure.get().is_some() && found.outcome == Outcome::Illegal {
+            undecided
+        } else {
+            found
+        }
+    }
+
+    fn judge(&self, question: &Question<'_>, history: &History) -> Judgement {
+        let has_answers =
+            history.operations().iter().any(|it| it.outcome(history) == EventType::Ok);
+        let (Ok(mut calls), true) = (calls::read(history, self, question.semantics), has_answers)
+        else {
+            let verdict = Verdict::Unknown { why: UNTESTED.to_owned() };
+            return question.judgement(verdict, Vec::new()).with_reason(Reason::TooFewOperations);
+        };
+        calls.parts = self.partition(&calls.parts[0]);
+        let search =
+            |number: usize, limits: &Limits<'_>| self.search(&calls.parts[number], history, limits);
+        let rounds = Rounds::run_from(FIRST_SHARE, calls.parts.len(), self.budget, false, &search);
+        let budget = Budget { configurations_max: EVIDENCE_CONFIGURATIONS_MAX, ..*self.budget };
+        let mut judgement = conclude(question, history, self, &calls, &rounds, &budget);
+        let sample = self.take_sample();
+        self.verify_determinism(&sample);
+        match (self.failure.get(), &mut judgement.verdict) {
+            (Some((ModelError::OutOfTime, _)), Verdict::Unknown { .. }) => {}
+            // The refutation was complete, but its reduction was not.
+            (
+                Some((ModelError::OutOfTime | ModelError::TooManyStates(_), _)),
+                Verdict::Invalid { evidence },
+            ) => {
+                let key = rounds.illegal().find_map(|part| calls.parts[part].name.clone());
+                let sentence = "no order of the operations explains their results; the budget did \
+                    not suffice to find a small counterexample";
+                **evidence = Evidence::Order(OrderEvidence::of(key, Vec::new(), sentence.into()));
+            }
+            (Some((error, request)), _) => {
+                return self.program.describe_failure(question, error, request);
+            }
+            (None, Verdict::Invalid { evidence }) => {
+                let name = impossible_function(evidence);
+                judgement.figures.extend(name.map(|it| (VIOLATED_FIGURE.to_owned(), it)));
+            }
+            (None, _) => {
+                let names = quoted(&self.unchecked_functions(&sample).join(", "), CHARS_MAX);
+                judgement
+                    .figures
+                    .extend((!names.is_empty()).then(|| (UNCHECKED_FIGURE.into(), names)));
+            }
+        }
+        judgement
+    }
+}
+
+/// The function of the first operation to return that the longest order cannot include.
+fn impossible_function(evidence: &Evidence) -> Option<String> {
+    let Evidence::Order(OrderEvidence { ops, steps, .. }) = evidence else { return None };
+    let left = steps.iter().filter(|it| it.after.is_none()).filter_map(|it| ops.get(it.op));
+    let first = left.filter(|it| it.outcome != "info").min_by_key(|it| it.complete_index);
+    first.map(|op| quoted(&op.f, CHARS_MAX))
+}
+
+/// The warning about a model that has accepted deliberately changed results.
+pub fn warning(judgement: &Judgement) -> Option<String> {
+    let (_, names) = judgement.figures.iter().find(|(name, _)| name == UNCHECKED_FIGURE)?;
+    Some(format!("the model also accepts changed results of {names}, so it may miss wrong ones"))
+}

@@ -1,0 +1,97 @@
+//! Model programs as closures.
+
+use super::{Declarations, ProgramModel, Transport, warning};
+use crate::{Object, Semantics};
+use checkers_core::budget::Budget;
+use checkers_core::history::History;
+use checkers_core::history::import::{self, Format, ImportOptions};
+use checkers_core::reason::Reason;
+use checkers_core::verdict::Judgement;
+use proptest::prelude::*;
+use serde_json::{Value, json};
+use std::sync::atomic::{AtomicU32, Ordering};
+
+struct Step<F>(F);
+
+impl<F: Fn(&Value, &Value) -> Value + Send + Sync> Transport for Step<F> {
+    fn call(&self, request: &str) -> Result<String, Box<dyn std::error::Error + Send + Sync>> {
+        let request: Value = serde_json::from_str(request)?;
+        Ok(match request["call"] == "init" {
+            true => json!({ "initial": null }).to_string(),
+            false => self.0(&request["state"], &request["op"]).to_string(),
+        })
+    }
+
+    fn error_output(&self) -> String {
+        String::new()
+    }
+}
+
+fn register(state: &Value, op: &Value) -> Value {
+    match op["f"] == "write" {
+        true => json!([op["value"]]),
+        false => Value::from_iter((op["result"] == *state).then(|| state.clone())),
+    }
+}
+
+fn check(
+    step: impl Fn(&Value, &Value) -> Value + Send + Sync + 'static,
+    order: Option<&str>,
+    history: &History,
+) -> Judgement {
+    let declared = Declarations { read_only: vec!["read".into()], order: order.map(Into::into) };
+    ProgramModel::new(Box::new(Step(step)), declared).check("", history, &Budget::default())
+}
+
+/// An operation has a function, a value, a start, and a length unless it is indeterminate.
+fn history(ops: &[(&str, u32, u32, Option<u32>)]) -> History {
+    let ops = ops.iter().map(|(f, value, start, length)| {
+        json!({ "f": f, "value": value, "start": start, "end": length.map(|it| start + it) })
+    });
+    let text = Value::from_iter(ops).to_string();
+    import::read(text.as_bytes(), "", Format::Json, ImportOptions::default()).unwrap().history
+}
+
+proptest! {
+    /// The values serve as revisions, so that hint is usually wrong.
+    #[test]
+    fn a_program_agrees_with_the_built_in_model_whatever_the_hints_say(
+        mut ops in prop::collection::vec((
+            prop::sample::select(&["read", "write", "write"][..]),
+            1..4_u32,
+            0..30_u32,
+            prop::option::weighted(0.8, 0..9_u32),
+        ), 1..14),
+    ) {
+        ops.push(("write", 1, 0, Some(1)));
+        let (history, budget) = (history(&ops), Budget::default());
+        let expected = crate::check("", &history, Object::Register, &Semantics::STRICT, &budget);
+        for order in [None, Some("")] {
+            prop_assert_eq!(check(register, order, &history).word(), expected.word());
+        }
+    }
+}
+
+#[test]
+fn a_program_that_misbehaves_gives_no_verdict() {
+    let history = history(&[("write", 1, 0, Some(1)), ("read", 1, 2, Some(1))]);
+    let calls = AtomicU32::new(0);
+    let counts = move |_: &Value, _: &Value| json!([calls.fetch_add(1, Ordering::Relaxed) / 2]);
+    for (judgement, phrase) in [
+        (check(counts, None, &history), "different answers"),
+        (check(|_, _| json!(true), None, &history), "printed `true`"),
+        (check(|_, op| json!([op["f"]]), None, &history), "declared read-only"),
+    ] {
+        let text = format!("{judgement:?}");
+        assert!(judgement.has_reason(Reason::ModelFailed) && text.contains(phrase), "{text}");
+    }
+}
+
+#[test]
+fn a_violation_is_named_by_its_function_and_shows_states() {
+    let ops = Vec::from_iter((1..300).map(|it| ("write", it, 2 * it, Some(1))));
+    let judgement =
+        check(register, None, &history(&[ops, vec![("read", 7, 900, Some(1))]].concat()));
+    assert_eq!((Vec::from_iter(judgement.violated()), warning(&judgement)), (vec!["read"], None));
+    assert!(format!("{judgement:?}").contains("impossible in the state 299"), "{judgement:?}");
+}

@@ -1,0 +1,109 @@
+//! Checks each key as a register.
+
+use super::accesses::{self, Access, Part, project};
+use super::{Claims, WRONG_SCAN, scans};
+use crate::consistency::{self, Consistency};
+use checkers_core::budget::Budget;
+use checkers_core::evidence_ops::evidence_at;
+use checkers_core::history::{EventType, History};
+use checkers_core::ranges::{DELETE, FUNCTIONS};
+use checkers_core::verdict::{Evidence, Judgement, OrderEvidence, VIOLATED_FIGURE, Verdict};
+use checkers_linearizable::{Object, Semantics};
+use serde_json::{Value, json};
+
+/// Judges each key by the claimed consistency model.
+pub fn check_keys(claims: &Claims<'_>, history: &History, budget: &Budget<'_>) -> Judgement {
+    let judgement = |verdict, figures| Judgement {
+        checker: claims.model.to_owned(),
+        figures,
+        ..claims.judgement(verdict)
+    };
+    let keys = match accesses::by_key(history) {
+        Ok(keys) => keys,
+        Err(error) => return judgement(Verdict::Unknown { why: error.to_string() }, Vec::new()),
+    };
+    let check_all = |with_scans: bool| {
+        let mut verdict = Verdict::Valid;
+        for (key, accesses) in &keys {
+            let accesses =
+                Vec::from_iter(accesses.iter().filter(|it| with_scans || !it.is_of_scan));
+            verdict = verdict.merge(check_key(claims, history, *key, &accesses, budget));
+            if matches!(verdict, Verdict::Invalid { .. }) {
+                break;
+            }
+        }
+        verdict
+    };
+    let mut figures = vec![("keys".to_owned(), keys.len().to_string())];
+    let mut verdict = check_all(true);
+    // A counterexample without scans is the simpler one.
+    if matches!(verdict, Verdict::Invalid { .. }) {
+        match check_all(false) {
+            without_scans @ Verdict::Invalid { .. } => verdict = without_scans,
+            _ if scans::are_to_blame(history, &keys) => {
+                figures.push((VIOLATED_FIGURE.to_owned(), WRONG_SCAN.to_owned()));
+            }
+            _ => {}
+        }
+    }
+    judgement(verdict, figures)
+}
+
+fn check_key(
+    claims: &Claims<'_>,
+    history: &History,
+    key: i64,
+    accesses: &[&Access],
+    budget: &Budget<'_>,
+) -> Verdict {
+    let weaker = Consistency::from_name(claims.model);
+    let first_delete =
+        accesses.iter().find(|it| it.may_delete()).map_or(usize::MAX, |it| it.start());
+    let to_part = |access: &&Access| {
+        let (f, result) = match (access.reads, access.writes) {
+            _ if access.outcome == EventType::Fail => return None,
+            // The weaker models have to know which write a read has seen.
+            (Some(None), _) if weaker.is_some() && first_delete < access.end() => return None,
+            (None, _) if weaker.is_some() => ("write", access.unique_value()?),
+            (None, value) => ("write", json!(value)),
+            (value, None) => ("read", json!(value)),
+            (from, to) => ("cas", json!([from, to])),
+        };
+        let argument = if f == "read" { Value::Null } else { result.clone() };
+        Some(Part { op: access.op, f, argument, result })
+    };
+    let parts = Vec::from_iter(accesses.iter().filter_map(to_part));
+    if parts.iter().all(|it| it.f == "write" || it.op.outcome(history) != EventType::Ok) {
+        return Verdict::Valid;
+    }
+    let ((register, indexes), semantics) = (project(history, &parts, true), &Semantics::STRICT);
+    let mut judgement = match weaker {
+        Some(model) => consistency::check("", &register, model, semantics, budget),
+        None => checkers_linearizable::check("", &register, Object::CasRegister, semantics, budget),
+    };
+    match &mut judgement.verdict {
+        Verdict::Valid => {}
+        Verdict::Unknown { why } => why.insert_str(0, &format!("key {key}: ")),
+        Verdict::Invalid { evidence } => {
+            if let Evidence::Order(evidence) = &mut **evidence {
+                evidence.key = Some(key.to_string());
+                restore_operations(evidence, history, &indexes);
+            }
+        }
+    }
+    judgement.verdict
+}
+
+/// Lets the evidence refer to the operations that were recorded.
+fn restore_operations(evidence: &mut OrderEvidence, history: &History, indexes: &[usize]) {
+    for op in &mut evidence.ops {
+        let Some(whole) = evidence_at(history, vec![indexes[op.invoke_index]]).pop() else {
+            continue;
+        };
+        (op.invoke_index, op.complete_index) = (whole.invoke_index, whole.complete_index);
+        if FUNCTIONS.contains(&&*whole.f) {
+            let origin = if whole.f == DELETE { DELETE } else { &whole.text };
+            (op.text, op.f) = (format!("{} ({origin})", op.text), whole.f);
+        }
+    }
+}

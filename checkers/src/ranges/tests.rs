@@ -1,0 +1,111 @@
+//! Planted bugs, and random histories of a correct store.
+
+use super::{Claims, check_across_keys, check_keys};
+use checkers_core::budget::Budget;
+use checkers_core::history::import::{self, Format, ImportOptions};
+use proptest::prelude::*;
+use serde_json::{Value, json};
+use std::collections::BTreeMap;
+
+/// The name of the violation, or else the verdict.
+fn judge(events: Vec<Value>, model: &str, has_atomic_scans: bool) -> String {
+    let text = Value::from(events).to_string();
+    let reading = import::read(text.as_bytes(), "", Format::Json, ImportOptions::default());
+    let (history, budget) = (&reading.unwrap().history, &Budget::default());
+    let claims = &Claims { sentence: "", model, has_atomic_scans };
+    let keys = check_keys(claims, history, budget);
+    let worst = if keys.word() == "valid" {
+        check_across_keys(claims, history, true, budget)
+    } else {
+        keys
+    };
+    worst.violated().next().unwrap_or(worst.word()).to_owned()
+}
+
+/// Serial operations, each as `F KEY ARGUMENT RESULT`. With the result `?` it is indeterminate.
+fn serial(script: &str) -> Vec<Value> {
+    let (mut events, mut process) = (Vec::new(), 0);
+    for op in script.split("; ") {
+        let words = Vec::from_iter(op.split(' '));
+        let json = |at: usize| serde_json::from_str::<Value>(words[at]).unwrap_or_default();
+        for (kind, value) in
+            [("invoke", json(2)), (if words[3] == "?" { "info" } else { "ok" }, json(3))]
+        {
+            events.push(json!({ "process": process, "type": kind, "f": words[0], "key": json(1), "value": value }));
+        }
+        process += u32::from(words[3] == "?");
+    }
+    events
+}
+
+#[test]
+fn each_planted_bug_has_its_name() {
+    let judge = |script, model, is_atomic| {
+        judge(serial(&format!("batch - [[1,10],[2,20]] -; {script}")), model, is_atomic)
+    };
+    for (script, expected) in [
+        ("delete 1 - -; scan - [1,3] [[2,20]]; scan - [3,1] []", "valid"),
+        ("delete 1 - -; read 1 - 10", "invalid"),
+        ("scan - [1,3] [[2,20]]", "invalid"),
+        ("read 1 - 10; scan - [1,3] [[2,20]]; read 1 - 10", "wrong-scan"),
+        ("scan - [1,4] [[1,10],[2,20],[3,10]]", "invalid"),
+        ("scan - [1,2] [[1,10],[2,20]]", "scan-bounds"),
+        ("scan - [1,3] [[2,20],[1,10]]", "scan-order"),
+        ("scan - [1,2] [[1,10],[1,10]]", "scan-order"),
+    ] {
+        for model in ["linearizable", "sequential"] {
+            assert_eq!(judge(script, model, false), expected, "{model}: {script}");
+        }
+    }
+    let half = "batch - [[1,11],[2,21]] ?; scan - [1,3] [[1,11],[2,20]]";
+    for (script, is_atomic, expected) in [
+        ("batch - [[1,11],[2,21]] ?; read 1 - 11; read 2 - 20", false, "torn-batch"),
+        ("batch - [[1,null],[2,21]] ?; read 1 - -; read 2 - 20", true, "torn-batch"),
+        ("batch - [[1,11],[2,21]] ?; read 2 - 20; read 1 - 11", true, "valid"),
+        (half, false, "valid"),
+        (half, true, "non-atomic-scan"),
+    ] {
+        assert_eq!(judge(script, "linearizable", is_atomic), expected, "{script}");
+    }
+}
+
+/// Each operation takes effect at one instant. Some indeterminate ones never do.
+fn events_of_atomic_store(ops: Vec<(i32, i64, i64, i64, i32)>) -> Vec<Value> {
+    let (mut store, mut events) = (BTreeMap::new(), Vec::new());
+    for (now, (choice, key, before, after, fate)) in
+        (1..).zip([(0, 0, 1, 1, 7)].into_iter().chain(ops))
+    {
+        let batch = vec![(key, (choice == 2).then_some(now)), (key + 1, Some(now))];
+        let found =
+            Vec::from_iter(store.range(key..4).filter(|it: &(_, &Option<i64>)| it.1.is_some()));
+        let (f, key, argument, result, changes) = match choice {
+            0 => ("write", Some(key), json!(now), None, vec![(key, Some(now))]),
+            1 => ("delete", Some(key), Value::Null, None, vec![(key, None)]),
+            2 | 3 => ("batch", None, json!(batch), None, batch),
+            4 => ("read", Some(key), Value::Null, Some(json!(store.get(&key))), vec![]),
+            _ => ("scan", None, json!([key, 4]), Some(json!(found)), vec![]),
+        };
+        store.extend(changes.into_iter().filter(|_| fate > 0));
+        let event = |kind, value| {
+            json!({
+                "process": now, "type": kind, "f": f, "key": key, "value": value,
+            })
+        };
+        events.push((10 * now - before, event("invoke", Some(argument))));
+        events.push((10 * now + after, event(if fate > 1 { "ok" } else { "info" }, result)));
+    }
+    events.sort_by_key(|it| it.0);
+    events.into_iter().map(|it| it.1).collect()
+}
+
+proptest! {
+    #[test]
+    fn an_atomic_store_is_valid(
+        ops in prop::collection::vec((0..6, 0..3_i64, 1..40_i64, 1..40_i64, 0..8), 1..40),
+    ) {
+        let events = events_of_atomic_store(ops);
+        for claims in [("linearizable", true), ("linearizable", false), ("causal", true)] {
+            prop_assert_eq!(judge(events.clone(), claims.0, claims.1), "valid", "{:?}", claims);
+        }
+    }
+}

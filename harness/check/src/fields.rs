@@ -1,0 +1,174 @@
+//! Refuses the arguments and results that a built-in model would not look at.
+
+use checkers::invariants::Invariant;
+use checkers_core::history::import::fields::{ARGUMENT, FieldPolicy, RESULT, UncheckedField};
+use checkers_core::history::import::is_acknowledgement;
+use checkers_core::history::jsonl::Reading;
+use checkers_core::history::{Event, EventType, Symbols, Value};
+use checkers_core::verdict::Verdict;
+use checkers_linearizable::Object;
+use checkers_transactions::Kind;
+use harness_case::cli::functions::FunctionArgs;
+use harness_config::exit::Failure;
+use harness_run::verdict::judge::Question;
+use serde_json::Value as Json;
+use std::path::Path;
+
+/// How much of a value a model uses.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Use {
+    All,
+    Nothing,
+    /// All, except the other members of a map.
+    Members(&'static [&'static str]),
+}
+
+const TOKEN: Use = Use::Members(&["token", "fence"]);
+const UPDATE: [Use; 2] = [Use::All, Use::Nothing];
+const QUERY: [Use; 2] = [Use::Nothing, Use::All];
+
+/// Of the argument and of the result. A model refuses an unknown function by itself.
+fn use_by_object(object: Object, f: &str) -> [Use; 2] {
+    use Object as O;
+    match (object, f) {
+        (O::Log, _) => [Use::All; 2],
+        (O::Mutex | O::Semaphore { .. }, _) | (O::Kv, "delete") => [Use::Nothing; 2],
+        (O::ReentrantMutex, _) => [Use::Members(&["client", "owner"]), Use::Nothing],
+        (O::FencedLock, "acquire" | "lock") => [Use::Nothing, TOKEN],
+        (O::FencedLock, _) => [TOKEN, Use::Nothing],
+        (O::Leader, _) => [Use::Members(&["term", "node"]); 2],
+        (_, "read" | "get" | "learn" | "dequeue" | "pop" | "poll") => QUERY,
+        (_, "contains" | "count" | "propose") => [Use::All; 2],
+        _ => UPDATE,
+    }
+}
+
+fn use_by_invariant(invariant: Invariant, f: &str) -> [Use; 2] {
+    use Invariant as I;
+    match (invariant, f) {
+        _ if !invariant.functions().contains(&f) => [Use::All; 2],
+        (I::FencedLocks, "write" | "release" | "unlock") => UPDATE,
+        (I::LongFork | I::Kafka | I::AtomicCommit | I::FencedLocks, _) => [Use::All; 2],
+        (_, "read" | "read-final" | "dequeue" | "drain" | "generate") => QUERY,
+        (I::Monotonic, _) => [Use::All; 2],
+        _ => UPDATE,
+    }
+}
+
+/// The law for one question.
+pub(super) struct FieldCheck<'a> {
+    question: &'a Question,
+    pub(super) policy: FieldPolicy,
+}
+
+impl<'a> FieldCheck<'a> {
+    pub(super) fn new(flags: &FunctionArgs, question: &'a Question) -> Self {
+        let distrusts_echoes = match question {
+            Question::Object(question) => question.object == Object::Counter,
+            other => matches!(other, Question::Invariant(Invariant::Counter, _)),
+        };
+        let ignored = flags.ignore_field.clone();
+        Self { question, policy: FieldPolicy { ignored, is_verbatim: false, distrusts_echoes } }
+    }
+
+    /// An unchecked argument may explain a violation, whereas a result can only add one.
+    pub(super) fn refuse(
+        &self,
+        reading: &Reading,
+        file: &Path,
+        verdict: &Verdict,
+    ) -> Result<(), Failure> {
+        let (history, is_invalid) = (&reading.history, matches!(verdict, Verdict::Invalid { .. }));
+        for op in history.operations() {
+            let (invoke, complete) = (op.invoke_index(), op.complete_index());
+            let completion = complete.map(|index| &history.events()[index]);
+            let [argument, result] =
+                self.unchecked(&history.events()[invoke], completion, &history.symbols);
+            if let Some((field, index)) =
+                argument.zip(Some(invoke)).or(result.zip(complete).filter(|_| !is_invalid))
+            {
+                return Err(Failure::Usage(format!(
+                    "{}:{}: {field}",
+                    file.display(),
+                    reading.line(index)
+                )));
+            }
+        }
+        Ok(())
+    }
+
+    /// What would be dropped of an operation's argument, and of its result.
+    pub(super) fn unchecked(
+        &self,
+        invoke: &Event,
+        completion: Option<&Event>,
+        symbols: &Symbols,
+    ) -> [Option<UncheckedField>; 2] {
+        let (f, argument) = (symbols.text(invoke.f), invoke.value);
+        let result = match completion.map(|it| (it.kind, it.value)) {
+            Some((EventType::Fail, _)) => return [None, None],
+            Some((EventType::Ok, result)) => result,
+            _ => Value::Nil,
+        };
+        let json = |value| symbols.datum(value).to_json();
+        let [of_argument, of_result] = match self.question {
+            Question::Object(question) => use_by_object(question.object, f),
+            // An invariant takes a missing argument from the completion.
+            Question::Invariant(..) if argument == Value::Nil => [Use::All; 2],
+            Question::Invariant(invariant, _) => use_by_invariant(*invariant, f),
+            Question::Transactions(_)
+                if [argument, result].map(json).iter().any(is_transaction) =>
+            {
+                [Use::All; 2]
+            }
+            Question::Transactions(asked)
+                if f == "txn" || (f, asked.kind) == ("init", Kind::ClosedPredicate) =>
+            {
+                [Use::All; 2]
+            }
+            Question::Transactions(_) => [Use::Nothing; 2],
+        };
+        let unused = |value, used, whole: &str| {
+            if value == Value::Nil || used == Use::All || self.policy.ignores(f, whole) {
+                return None;
+            }
+            let is_echo =
+                |name: &str, part: &Json| value != argument && json(argument)[name] == *part;
+            let json = json(value);
+            let checked = if let Use::Members(names) = used { names } else { &[] };
+            let is_unused = |(name, part): &(&String, &Json)| {
+                !checked.contains(&name.as_str())
+                    && !is_echo(name, part)
+                    && !part.is_null()
+                    && !self.policy.ignores(f, name)
+            };
+            // Generators and Go structs have placeholders where a function has no argument.
+            let is_empty =
+                if whole == ARGUMENT { json == 0 || json == "" } else { is_acknowledgement(&json) };
+            let (name, part) = match &json {
+                Json::Object(members) => {
+                    members.iter().find(is_unused).map(|it| (&**it.0, it.1))?
+                }
+                _ if used != Use::Nothing || is_empty => return None,
+                _ => (whole, &json),
+            };
+            Some(UncheckedField::new("", &format!("{f}.{name}"), part))
+        };
+        // A completion repeats the argument, and some tools fill a result into its invocation.
+        match (argument == result, of_result) {
+            (true, Use::Nothing) => [unused(argument, of_argument, ARGUMENT), None],
+            (true, _) => [None, unused(result, of_result, RESULT)],
+            (false, _) => {
+                [unused(argument, of_argument, ARGUMENT), unused(result, of_result, RESULT)]
+            }
+        }
+    }
+}
+
+pub(super) fn is_transaction(value: &Json) -> bool {
+    value
+        .get("txn")
+        .unwrap_or(value)
+        .as_array()
+        .is_some_and(|steps| steps.iter().all(|step| step[0].is_string()))
+}
