@@ -3,6 +3,7 @@
 use super::accesses::{Access, AccessesByKey, Part, project};
 use super::{Claims, LINEARIZABLE, Violation};
 use checkers_core::budget::Budget;
+use checkers_core::history::notes::Phase;
 use checkers_core::history::{EventType, History};
 use checkers_core::ranges::BATCH;
 use checkers_core::verdict::{Judgement, Verdict};
@@ -10,6 +11,8 @@ use checkers_transactions::lattice::{Model, Models};
 use checkers_transactions::{Kind, Options};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
+
+const TORN_BATCH: &str = "torn-batch";
 
 pub(super) fn check(
     claims: &Claims<'_>,
@@ -22,10 +25,13 @@ pub(super) fn check(
     let has_batches = history.operations().iter().any(|op| Some(op.f()) == batch);
     // Separate reads that may be stale can show any part of a batch.
     let can_tear = has_batches && is_strict;
+    if let Some(violation) =
+        (!is_strict).then(|| torn_in_final_state(claims, history, keys)).flatten()
+    {
+        return violation.into_judgement(claims, history);
+    }
     if !can_tear && !claims.has_atomic_scans {
-        let why = "not checked: it needs linearizable keys or atomic scans".to_owned();
-        let figures = Vec::from_iter(has_batches.then(|| ("atomicity of batches".to_owned(), why)));
-        return Judgement { figures, ..claims.judgement(Verdict::Valid) };
+        return claims.judgement(Verdict::Valid);
     }
     let model = if is_strict { Model::StrictSerializable } else { Model::ReadAtomic };
     let options = Options { models: Models::default().with(model), ..Options::default() };
@@ -54,7 +60,7 @@ pub(super) fn check(
     };
     let (name, what, invocations) = match can_tear.then(|| judge(false)) {
         Some(Err(invocations)) => {
-            ("torn-batch", "a batch took effect only in part, or not at once", invocations)
+            (TORN_BATCH, "a batch took effect only in part, or not at once", invocations)
         }
         _ => (
             "non-atomic-scan",
@@ -66,6 +72,42 @@ pub(super) fn check(
         "{what}: each key is consistent, but no single order of these operations explains them all"
     );
     Violation { name, invocations, sentence }.into_judgement(claims, history)
+}
+
+/// An indeterminate batch of which all final reads show one write, and lack another. Durability
+/// covers the acknowledged ones.
+fn torn_in_final_state(
+    claims: &Claims<'_>,
+    history: &History,
+    keys: &AccessesByKey,
+) -> Option<Violation> {
+    let settled = history.model().phase_start(Phase::Settle)?.index;
+    // Under the other models an earlier write may win, so only a key without any shows a loss.
+    let are_writes_ordered = ["sequential", "convergence"].contains(&claims.model);
+    let (mut applied, mut missing) = (BTreeMap::new(), Vec::new());
+    for (key, accesses) in keys {
+        let (earlier, finals) =
+            accesses.split_at(accesses.partition_point(|it| it.start() < settled));
+        let (Some(first), Some(last)) = (finals.first(), finals.last()) else { continue };
+        if finals.iter().any(|it| it.writes.is_some() || it.reads != first.reads) {
+            continue;
+        }
+        let sources =
+            earlier.iter().filter(|it| it.outcome != EventType::Fail && it.writes == first.reads);
+        let stored_by = sources.map(Access::end).max();
+        for write in earlier.iter().filter(|it| it.outcome == EventType::Info) {
+            if write.writes == first.reads && !write.may_delete() {
+                applied.insert(write.start(), (key, first));
+            } else if stored_by.is_none_or(|end| are_writes_ordered && end < write.start()) {
+                missing.push((write.start(), key, last));
+            }
+        }
+    }
+    missing.into_iter().find_map(|(batch, key, read)| {
+        let (other, witness) = applied.get(&batch).filter(|it| it.1.end() < read.start())?;
+        let sentence = format!("a batch took effect only in part: in the end, key {other} has it, and key {key} does not");
+        Some(Violation { name: TORN_BATCH, invocations: vec![batch, witness.start(), read.start()], sentence })
+    })
 }
 
 fn transactions(keys: &AccessesByKey, is_strict: bool, has_atomic_scans: bool) -> Vec<Part> {

@@ -69,6 +69,18 @@ fn each_planted_bug_has_its_name() {
     }
 }
 
+#[test]
+fn under_a_weak_model_the_final_reads_show_a_torn_batch() {
+    for (found, expected) in [(20, "torn-batch"), (21, "valid")] {
+        let script = "write 2 20 -; batch - [[1,11],[2,21]] ?; read 1 - 11; read 2 -";
+        let mut events = serial(&format!("{script} {found}"));
+        assert_eq!(judge(events.clone(), "sequential", false), "valid");
+        let note = json!({ "process": "nemesis", "type": "info", "f": "phase", "value": "settle" });
+        events.insert(4, note);
+        assert_eq!(judge(events, "sequential", false), expected);
+    }
+}
+
 /// Each operation takes effect at one instant. Some indeterminate ones never do.
 fn events_of_atomic_store(ops: Vec<(i32, i64, i64, i64, i32)>) -> Vec<Value> {
     let (mut store, mut events) = (BTreeMap::new(), Vec::new());

@@ -277,8 +277,10 @@ impl<'a> Branch<'a> {
             finished.note(driver.now_ns(), &Note::Phase(Phase::Done));
             match judge(self.probes, finished.history()) {
                 // Where reads may be stale, a missing write is lost only after a deadline.
-                Outcome::Inconclusive(_) if can_read && waited <= case.checks().converge_within => {
-                }
+                Outcome::Inconclusive(_)
+                    if can_read
+                        && case.modelled_workload().is_none()
+                        && waited <= case.checks().converge_within => {}
                 outcome => {
                     self.recorder.note(driver.now_ns(), &Note::Phase(Phase::Done));
                     return outcome;
