@@ -45,7 +45,7 @@ def _state_text(state: object) -> str:
 
 def serve(
     step: Callable[[State, Operation], Iterator[State]],
-    initial: State | None = None,
+    initial: object = None,
     *,
     partition: Callable[[Operation], object] | None = None,
     views: Callable[[Operation], Iterable[object]] | None = None,

@@ -105,8 +105,15 @@ fn torn_in_final_state(
     }
     missing.into_iter().find_map(|(batch, key, read)| {
         let (other, witness) = applied.get(&batch).filter(|it| it.1.end() < read.start())?;
-        let sentence = format!("a batch took effect only in part: in the end, key {other} has it, and key {key} does not");
-        Some(Violation { name: TORN_BATCH, invocations: vec![batch, witness.start(), read.start()], sentence })
+        let sentence = format!(
+            "a batch took effect only in part: in the end, key {other} has it, and key {key} \
+             does not"
+        );
+        Some(Violation {
+            name: TORN_BATCH,
+            invocations: vec![batch, witness.start(), read.start()],
+            sentence,
+        })
     })
 }
 
