@@ -147,6 +147,15 @@ impl UserOperations {
         positions.into_iter().filter_map(|at| self.operation(at, 1, stream)).collect()
     }
 
+    /// One of each that has waited for a saved value of this result.
+    #[doc(hidden)]
+    pub fn enabled_by(&mut self, op: &Op, result: &Datum, stream: &mut Stream) -> Vec<Op> {
+        let is_waiting = |it: &UserOperation| !self.is_ready(&it.value, it.keyed.then_some(1));
+        let waiting = Vec::from_iter((0..self.all.len()).filter(|at| is_waiting(&self.all[*at].1)));
+        self.observe(&Update::Completed { thread: 0, op, outcome: &Outcome::Ok(result.clone()) });
+        waiting.into_iter().filter_map(|at| self.operation(at, 1, stream)).collect()
+    }
+
     /// Whether the final operations read every key.
     #[doc(hidden)]
     pub fn reads_keys_finally(&self) -> bool {

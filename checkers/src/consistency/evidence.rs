@@ -18,7 +18,7 @@ const REDUCE_WORK_MAX: usize = 300;
 const REDUCE_OPS_MIN: usize = 20_000;
 
 /// More operations than this are not shown.
-const OPS_SHOWN_MAX: usize = 200;
+pub(crate) const OPS_SHOWN_MAX: usize = 200;
 
 /// Whether the promise is broken by these operations alone.
 pub(super) fn broken(problem: &Problem, question: Question, budget: &Budget<'_>) -> bool {

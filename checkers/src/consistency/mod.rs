@@ -42,6 +42,8 @@ mod view;
 mod witness;
 mod words;
 
+pub(crate) use evidence::OPS_SHOWN_MAX;
+
 use checkers_core::budget::Budget;
 use checkers_core::history::History;
 use checkers_core::verdict::{Evidence, Judgement, OrderEvidence, Verdict};

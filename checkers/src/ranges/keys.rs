@@ -1,7 +1,7 @@
 //! Checks each key as a register.
 
-use super::accesses::{self, Access, Part, project};
-use super::{Claims, WRONG_SCAN, scans};
+use super::accesses::{Access, AccessesByKey, Part, project};
+use super::{Claims, WRONG_SCAN, absences, scans};
 use crate::consistency::{self, Consistency};
 use checkers_core::budget::Budget;
 use checkers_core::evidence_ops::evidence_at;
@@ -12,19 +12,20 @@ use checkers_linearizable::{Object, Semantics};
 use serde_json::{Value, json};
 
 /// Judges each key by the claimed consistency model.
-pub fn check_keys(claims: &Claims<'_>, history: &History, budget: &Budget<'_>) -> Judgement {
+pub(super) fn check(
+    claims: &Claims<'_>,
+    history: &History,
+    keys: &AccessesByKey,
+    budget: &Budget<'_>,
+) -> Judgement {
     let judgement = |verdict, figures| Judgement {
         checker: claims.model.to_owned(),
         figures,
         ..claims.judgement(verdict)
     };
-    let keys = match accesses::by_key(history) {
-        Ok(keys) => keys,
-        Err(error) => return judgement(Verdict::Unknown { why: error.to_string() }, Vec::new()),
-    };
     let check_all = |with_scans: bool| {
         let mut verdict = Verdict::Valid;
-        for (key, accesses) in &keys {
+        for (key, accesses) in keys {
             let accesses =
                 Vec::from_iter(accesses.iter().filter(|it| with_scans || !it.is_of_scan));
             verdict = verdict.merge(check_key(claims, history, *key, &accesses, budget));
@@ -40,7 +41,7 @@ pub fn check_keys(claims: &Claims<'_>, history: &History, budget: &Budget<'_>) -
     if matches!(verdict, Verdict::Invalid { .. }) {
         match check_all(false) {
             without_scans @ Verdict::Invalid { .. } => verdict = without_scans,
-            _ if scans::are_to_blame(history, &keys) => {
+            _ if scans::are_to_blame(history, keys) => {
                 figures.push((VIOLATED_FIGURE.to_owned(), WRONG_SCAN.to_owned()));
             }
             _ => {}
@@ -56,14 +57,36 @@ fn check_key(
     accesses: &[&Access],
     budget: &Budget<'_>,
 ) -> Verdict {
-    let weaker = Consistency::from_name(claims.model);
-    let first_delete =
-        accesses.iter().find(|it| it.may_delete()).map_or(usize::MAX, |it| it.start());
+    let judge = |model, causes: &[Value]| check_register(model, history, accesses, causes, budget);
+    let mut verdict = match Consistency::from_name(claims.model) {
+        None => judge(None, &[]),
+        weaker => absences::search(history, accesses, budget, &|causes| judge(weaker, causes)),
+    };
+    match &mut verdict {
+        Verdict::Valid => {}
+        Verdict::Unknown { why } => why.insert_str(0, &format!("key {key}: ")),
+        Verdict::Invalid { evidence } => {
+            if let Evidence::Order(evidence) = &mut **evidence {
+                evidence.key = Some(key.to_string());
+            }
+        }
+    }
+    verdict
+}
+
+/// `causes` has the value that each read of the absent key counts as. By default that is nil.
+fn check_register(
+    weaker: Option<Consistency>,
+    history: &History,
+    accesses: &[&Access],
+    causes: &[Value],
+    budget: &Budget<'_>,
+) -> Verdict {
+    let mut causes = causes.iter().cloned();
     let to_part = |access: &&Access| {
         let (f, result) = match (access.reads, access.writes) {
             _ if access.outcome == EventType::Fail => return None,
-            // The weaker models have to know which write a read has seen.
-            (Some(None), _) if weaker.is_some() && first_delete < access.end() => return None,
+            (Some(None), _) => ("read", causes.next().unwrap_or_default()),
             (None, _) if weaker.is_some() => ("write", access.unique_value()?),
             (None, value) => ("write", json!(value)),
             (value, None) => ("read", json!(value)),
@@ -81,15 +104,10 @@ fn check_key(
         Some(model) => consistency::check("", &register, model, semantics, budget),
         None => checkers_linearizable::check("", &register, Object::CasRegister, semantics, budget),
     };
-    match &mut judgement.verdict {
-        Verdict::Valid => {}
-        Verdict::Unknown { why } => why.insert_str(0, &format!("key {key}: ")),
-        Verdict::Invalid { evidence } => {
-            if let Evidence::Order(evidence) = &mut **evidence {
-                evidence.key = Some(key.to_string());
-                restore_operations(evidence, history, &indexes);
-            }
-        }
+    if let Verdict::Invalid { evidence } = &mut judgement.verdict
+        && let Evidence::Order(evidence) = &mut **evidence
+    {
+        restore_operations(evidence, history, &indexes);
     }
     judgement.verdict
 }

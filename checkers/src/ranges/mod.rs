@@ -3,6 +3,7 @@
 //! A delete writes nil, a scan reads each key of its range, and a batch writes each of its keys. So
 //! the checkers of registers decide each key, and that of transactions decides atomicity.
 
+mod absences;
 pub(crate) mod accesses;
 mod atomicity;
 mod keys;
@@ -10,8 +11,7 @@ mod scans;
 #[cfg(test)]
 mod tests;
 
-pub use keys::check_keys;
-
+use accesses::AccessesByKey;
 use checkers_core::budget::Budget;
 use checkers_core::evidence_ops::evidence_at;
 use checkers_core::history::History;
@@ -24,6 +24,7 @@ pub(crate) const WRONG_SCAN: &str = "wrong-scan";
 
 /// What a store promises.
 #[derive(Clone, Copy, Debug)]
+#[doc(hidden)]
 pub struct Claims<'a> {
     /// The claim in words.
     pub sentence: &'a str,
@@ -34,7 +35,7 @@ pub struct Claims<'a> {
 
 impl Claims<'_> {
     /// Whether single reads are constrained. Otherwise, only the final state is.
-    pub fn constrains_reads(&self) -> bool {
+    fn constrains_reads(&self) -> bool {
         !["eventual", "convergence"].contains(&self.model)
     }
 
@@ -60,21 +61,40 @@ impl Violation {
     }
 }
 
-/// Checks what concerns several keys. Atomicity can be decided only if each key is consistent.
-pub fn check_across_keys(
+/// Runs a check with a budget of its own.
+#[doc(hidden)]
+pub type WithBudget<'a> = &'a dyn Fn(&dyn Fn(&Budget<'_>) -> Judgement) -> Judgement;
+
+/// Checks each key, if the model constrains reads, and then what concerns several keys.
+#[doc(hidden)]
+pub fn check(
     claims: &Claims<'_>,
     history: &History,
+    with_budget: WithBudget<'_>,
+) -> Vec<Judgement> {
+    let keys = &match accesses::by_key(history) {
+        Ok(keys) => keys,
+        Err(error) => return vec![claims.judgement(Verdict::Unknown { why: error.to_string() })],
+    };
+    let of_keys = claims
+        .constrains_reads()
+        .then(|| with_budget(&|budget| keys::check(claims, history, keys, budget)));
+    let are_valid = of_keys.iter().all(|it| it.verdict == Verdict::Valid);
+    let across = with_budget(&|budget| check_across_keys(claims, history, keys, are_valid, budget));
+    of_keys.into_iter().chain([across]).collect()
+}
+
+/// Atomicity can be decided only if each key is consistent.
+fn check_across_keys(
+    claims: &Claims<'_>,
+    history: &History,
+    keys: &AccessesByKey,
     are_keys_valid: bool,
     budget: &Budget<'_>,
 ) -> Judgement {
-    let keys = match accesses::by_key(history) {
-        Ok(keys) => keys,
-        Err(error) => return claims.judgement(Verdict::Unknown { why: error.to_string() }),
-    };
     let is_strict = claims.model == LINEARIZABLE;
-    let of_weak_models = || {
-        scans::unwritten_value(history, &keys).or_else(|| scans::wrong_final_scan(history, &keys))
-    };
+    let of_weak_models =
+        || scans::unwritten_value(history, keys).or_else(|| scans::wrong_final_scan(history, keys));
     match scans::misplaced_key(history)
         .or_else(|| (are_keys_valid && !is_strict).then(of_weak_models)?)
     {
@@ -82,6 +102,6 @@ pub fn check_across_keys(
         None if !are_keys_valid => {
             claims.judgement(Verdict::Valid).skipped_if(true, "some keys are not consistent")
         }
-        None => atomicity::check(claims, history, &keys, budget),
+        None => atomicity::check(claims, history, keys, budget),
     }
 }

@@ -1,6 +1,6 @@
 //! Planted bugs, and random histories of a correct store.
 
-use super::{Claims, check_across_keys, check_keys};
+use super::{Claims, check};
 use checkers_core::budget::Budget;
 use checkers_core::history::import::{self, Format, ImportOptions};
 use proptest::prelude::*;
@@ -13,12 +13,8 @@ fn judge(events: Vec<Value>, model: &str, has_atomic_scans: bool) -> String {
     let reading = import::read(text.as_bytes(), "", Format::Json, ImportOptions::default());
     let (history, budget) = (&reading.unwrap().history, &Budget::default());
     let claims = &Claims { sentence: "", model, has_atomic_scans };
-    let keys = check_keys(claims, history, budget);
-    let worst = if keys.word() == "valid" {
-        check_across_keys(claims, history, true, budget)
-    } else {
-        keys
-    };
+    let all = check(claims, history, &|check| check(budget));
+    let worst = all.iter().find(|it| it.word() != "valid").unwrap_or(&all[0]);
     worst.violated().next().unwrap_or(worst.word()).to_owned()
 }
 
@@ -46,6 +42,9 @@ fn each_planted_bug_has_its_name() {
     for (script, expected) in [
         ("delete 1 - -; scan - [1,3] [[2,20]]; scan - [3,1] []", "valid"),
         ("delete 1 - -; read 1 - 10", "invalid"),
+        ("delete 1 - -; write 1 11 -; delete 1 - -; write 1 12 -; read 1 - -", "invalid"),
+        ("delete 1 - ?; write 1 11 -; read 1 - -; write 1 12 -", "valid"),
+        ("delete 1 - ?; write 1 11 -; read 1 - -; write 1 12 -; read 1 - -", "invalid"),
         ("scan - [1,3] [[2,20]]", "invalid"),
         ("read 1 - 10; scan - [1,3] [[2,20]]; read 1 - 10", "wrong-scan"),
         ("scan - [1,4] [[1,10],[2,20],[3,10]]", "invalid"),
@@ -120,4 +119,28 @@ proptest! {
             prop_assert_eq!(judge(events.clone(), claims.0, claims.1), "valid", "{:?}", claims);
         }
     }
+}
+
+/// Clients read from replicas that lag, and catch up only to write.
+#[test]
+fn lagging_replicas_satisfy_every_weaker_model() {
+    let steps = prop::collection::vec((0..4_usize, 0..5_usize, 0..4_usize), 1..150);
+    proptest!(ProptestConfig::with_cases(40), |(steps in steps)| {
+        let (mut log, mut applied, mut events) = (vec![None], [0; 4], Vec::new());
+        for (now, (process, choice, progress)) in steps.into_iter().enumerate() {
+            let f = ["write", "delete", "read"][choice.min(2)];
+            let argument = (f == "write").then_some(now);
+            log.extend((f != "read").then_some(argument));
+            let progress = if f == "read" { progress } else { log.len() };
+            applied[process] = (applied[process] + progress).min(log.len() - 1);
+            for (kind, value) in [("invoke", argument), ("ok", log[applied[process]])] {
+                events.push(json!({
+                    "process": process, "type": kind, "f": f, "key": 1, "value": value,
+                }));
+            }
+        }
+        for (model, _) in crate::consistency::Consistency::ALL {
+            prop_assert_eq!(judge(events.clone(), model, false), "valid", "{}", model);
+        }
+    });
 }

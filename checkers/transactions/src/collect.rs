@@ -71,6 +71,9 @@ pub struct Misfit {
 /// The function of events that are transactions.
 const TXN: &str = "txn";
 
+/// The members of a transaction that is written as a map.
+pub const MEMBERS: &[&str] = &["txn", "start_ts", "commit_ts"];
+
 /// The function of events that say what there is at first, where predicates are read.
 const INIT: &str = "init";
 
@@ -209,6 +212,10 @@ impl Collector {
     }
 
     fn invoked(&mut self, index: u32, event: &Event, value: &str) {
+        // Its completion need not repeat the other members of a map.
+        self.rows.table.has_dropped_fields |= value.starts_with('{')
+            && value.matches("\":").count()
+                > MEMBERS.iter().filter(|it| value.contains(**it)).count();
         let mut text = self.spare.pop().unwrap_or_default();
         text.clear();
         text.push_str(value);

@@ -14,6 +14,7 @@
 use super::collect::{Collector, Kind, Misfit};
 use super::table::Table;
 use checkers_core::history::Event;
+use checkers_core::history::import::fields::FieldPolicy;
 use checkers_core::history::jsonl::{self, Events, Torn};
 use std::borrow::Cow;
 use std::io::BufRead;
@@ -76,13 +77,15 @@ pub fn read(reader: impl BufRead, name: &str, kind: Kind) -> Result<Reading, Rea
         drop(full);
         (read, collector.join().unwrap_or_else(|payload| panic::resume_unwind(payload)))
     });
-    let table = collected.map_err(|(column, misfit)| ReadError::Misfit {
+    let mut table = collected.map_err(|(column, misfit)| ReadError::Misfit {
         file: name.to_owned(),
         // A line is an event.
         line: misfit.index + 1,
         column,
         misfit,
     })?;
+    table.has_dropped_fields |=
+        source.assumptions().beside_value(&FieldPolicy::default()).is_some();
     Ok(Reading { table, events: read?, torn: source.torn() })
 }
 

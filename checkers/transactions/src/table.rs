@@ -264,6 +264,7 @@ pub struct Table {
     pub(super) left_out: Vec<LeftOut>,
     /// Answers that are not to their questions.
     pub(super) doubt: Option<Doubt>,
+    pub(super) has_dropped_fields: bool,
 }
 
 impl Table {
@@ -303,6 +304,12 @@ impl Table {
     /// What clients did beside transactions, by function in the order of appearance.
     pub fn left_out(&self) -> &[LeftOut] {
         &self.left_out
+    }
+
+    /// Whether the history may have arguments or results that are not in the table.
+    #[doc(hidden)]
+    pub fn may_lack_fields(&self) -> bool {
+        self.has_dropped_fields || !self.left_out.is_empty()
     }
 
     /// Answers that are not to their questions: such a transaction counts as one that nobody heard

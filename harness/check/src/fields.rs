@@ -1,8 +1,10 @@
 //! Refuses the arguments and results that a built-in model would not look at.
 
 use checkers::invariants::Invariant;
-use checkers_core::history::import::fields::{ARGUMENT, FieldPolicy, RESULT, UncheckedField};
-use checkers_core::history::import::is_acknowledgement;
+use checkers_core::history::import::fields::{
+    ARGUMENT, Assumptions, FieldPolicy, RESULT, UncheckedField,
+};
+use checkers_core::history::import::{is_acknowledgement, is_metadata};
 use checkers_core::history::jsonl::Reading;
 use checkers_core::history::{Event, EventType, Symbols, Value};
 use checkers_core::verdict::Verdict;
@@ -50,6 +52,7 @@ fn use_by_invariant(invariant: Invariant, f: &str) -> [Use; 2] {
         (I::FencedLocks, "write" | "release" | "unlock") => UPDATE,
         (I::LongFork | I::Kafka | I::AtomicCommit | I::FencedLocks, _) => [Use::All; 2],
         (_, "read" | "read-final" | "dequeue" | "drain" | "generate") => QUERY,
+        (I::Bank, _) => [Use::Members(&["from", "to", "amount"]), Use::Nothing],
         (I::Monotonic, _) => [Use::All; 2],
         _ => UPDATE,
     }
@@ -71,22 +74,23 @@ impl<'a> FieldCheck<'a> {
         Self { question, policy: FieldPolicy { ignored, is_verbatim: false, distrusts_echoes } }
     }
 
-    /// An unchecked argument may explain a violation, whereas a result can only add one.
+    /// Even a violation proves nothing: an unchecked result may mean that a write was rejected.
     pub(super) fn refuse(
         &self,
         reading: &Reading,
         file: &Path,
         verdict: &Verdict,
     ) -> Result<(), Failure> {
-        let (history, is_invalid) = (&reading.history, matches!(verdict, Verdict::Invalid { .. }));
+        let history = &reading.history;
+        if matches!(verdict, Verdict::Invalid { .. }) {
+            refuse_time_in_input(&history.assumptions, file)?;
+        }
         for op in history.operations() {
             let (invoke, complete) = (op.invoke_index(), op.complete_index());
             let completion = complete.map(|index| &history.events()[index]);
             let [argument, result] =
                 self.unchecked(&history.events()[invoke], completion, &history.symbols);
-            if let Some((field, index)) =
-                argument.zip(Some(invoke)).or(result.zip(complete).filter(|_| !is_invalid))
-            {
+            if let Some((field, index)) = argument.zip(Some(invoke)).or(result.zip(complete)) {
                 return Err(Failure::Usage(format!(
                     "{}:{}: {field}",
                     file.display(),
@@ -113,13 +117,16 @@ impl<'a> FieldCheck<'a> {
         let json = |value| symbols.datum(value).to_json();
         let [of_argument, of_result] = match self.question {
             Question::Object(question) => use_by_object(question.object, f),
+            Question::Invariant(Invariant::Counter, _) if f != "add" => {
+                use_by_invariant(Invariant::Counter, f)
+            }
             // An invariant takes a missing argument from the completion.
             Question::Invariant(..) if argument == Value::Nil => [Use::All; 2],
             Question::Invariant(invariant, _) => use_by_invariant(*invariant, f),
             Question::Transactions(_)
                 if [argument, result].map(json).iter().any(is_transaction) =>
             {
-                [Use::All; 2]
+                [Use::Members(checkers_transactions::collect::MEMBERS); 2]
             }
             Question::Transactions(asked)
                 if f == "txn" || (f, asked.kind) == ("init", Kind::ClosedPredicate) =>
@@ -140,6 +147,7 @@ impl<'a> FieldCheck<'a> {
                 !checked.contains(&name.as_str())
                     && !is_echo(name, part)
                     && !part.is_null()
+                    && (used == Use::Nothing || !is_metadata(name))
                     && !self.policy.ignores(f, name)
             };
             // Generators and Go structs have placeholders where a function has no argument.
@@ -163,6 +171,24 @@ impl<'a> FieldCheck<'a> {
             }
         }
     }
+}
+
+pub(super) fn refuse_beside_value(
+    assumed: &Assumptions,
+    policy: &FieldPolicy,
+    file: &Path,
+) -> Result<(), Failure> {
+    assumed
+        .beside_value(policy)
+        .map_or(Ok(()), |it| Err(Failure::Usage(format!("{}: {it}", file.display()))))
+}
+
+/// For a violation, which such a time may explain.
+pub(super) fn refuse_time_in_input(assumed: &Assumptions, file: &Path) -> Result<(), Failure> {
+    assumed
+        .time_in_input
+        .as_ref()
+        .map_or(Ok(()), |it| Err(Failure::Usage(format!("{}: {it}", file.display()))))
 }
 
 pub(super) fn is_transaction(value: &Json) -> bool {

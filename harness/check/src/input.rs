@@ -70,11 +70,14 @@ pub(super) fn judge(
     Ok(answer)
 }
 
-/// Without `--model`, `--consistency` is about the transactions of the stored runs that are named.
+/// Without `--model`, `--consistency` is about the transactions or ranges of the named runs.
 pub(super) fn with_model_of_runs(args: &CheckArgs) -> CheckArgs {
     let model_of = |input: &String| {
         let workload = RunDir::find(&args.store.store, input).ok()?.record().ok()?.facts.workload;
-        checkers_transactions::Kind::from_name(&workload).map(|_| workload)
+        let has_own_checker =
+            question::workloads_without_a_model().any(|it| it.name == workload && it.uses_ranges());
+        (has_own_checker || checkers_transactions::Kind::from_name(&workload).is_some())
+            .then_some(workload)
     };
     let mut completed = args.clone();
     if args.model.is_none() && !args.consistency.is_empty() {

@@ -209,7 +209,9 @@ pub(super) fn read_as(args: &CheckArgs) -> ReadAs {
 pub(super) fn load(args: &CheckArgs, file: &Path, fields: &FieldPolicy) -> Result<Loaded, Failure> {
     let ReadAs { format, options } = read_as(args);
     let (reader, format) = history_file::open_within(file, format, args.mem)?;
-    history_file::load_with_fields(reader, format, file, options, fields)
+    let loaded = history_file::load_with_fields(reader, format, file, options, fields)?;
+    super::fields::refuse_beside_value(&loaded.reading.history.assumptions, fields, file)?;
+    Ok(loaded)
 }
 
 /// What the checkers of one input may spend: the events that it holds in memory come off, and what

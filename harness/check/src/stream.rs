@@ -2,7 +2,7 @@
 
 use super::answer::Answer;
 use super::conventions::Reads;
-use super::fields::FieldCheck;
+use super::fields::{FieldCheck, refuse_beside_value, refuse_time_in_input};
 use super::{needs, nil_reads, question};
 use checkers_core::history::absent::is_absent_read;
 use checkers_core::history::activity::Activity;
@@ -78,6 +78,9 @@ pub(super) fn judge(
         }
         if let Some(violation) = live.event(index, &event, events.symbols()) {
             refuse_completed_values(input, completions.as_ref())?;
+            unchecked_result.map_or(Ok(()), refuse)?;
+            refuse_beside_value(&events.assumptions(), &fields.policy, &file)?;
+            refuse_time_in_input(&events.assumptions(), &file)?;
             let damage = None;
             return Ok(answer(input, format, damage, Ending::Invalid(violation), count));
         }
@@ -91,9 +94,10 @@ pub(super) fn judge(
     };
     if matches!(ending, Ending::Invalid(_)) {
         refuse_completed_values(input, completions.as_ref())?;
-    } else {
-        unchecked_result.map_or(Ok(()), refuse)?;
+        refuse_time_in_input(&events.assumptions(), &file)?;
     }
+    unchecked_result.map_or(Ok(()), refuse)?;
+    refuse_beside_value(&events.assumptions(), &fields.policy, &file)?;
     let last_note = (silent_reads > 0 && matches!(ending, Ending::Valid)).then(|| {
         format!(
             "nil reads were unconstrained ({silent_reads} in all); --nil-read found checks them"

@@ -4,7 +4,7 @@
 //! into a history first.
 
 use super::answer::{Answer, doubt};
-use super::fields::{FieldCheck, is_transaction};
+use super::fields::{FieldCheck, is_transaction, refuse_beside_value};
 use super::{drawings, keys, lost_writes, needs, question};
 use checkers::final_state::count_lost_in_table;
 use checkers_core::history::import::Format;
@@ -44,7 +44,7 @@ pub(super) fn judge(
         && asked.kind == Kind::RwRegister
         && table.doubt().is_none()
         && checkers_transactions::has_acknowledged_read(&table);
-    if reading.is_none() && (is_undecided || !table.left_out().is_empty()) {
+    if reading.is_none() && (is_undecided || table.may_lack_fields()) {
         reading = Some(question::load(args, file, &fields.policy)?.reading);
     }
     if let Some(reading) = &reading {
@@ -53,7 +53,7 @@ pub(super) fn judge(
             let spend = Spend { time, ..question::spend(args, reading.history.len()) };
             decide_by_search(&reading.history, asked, spend, &mut verdict);
         }
-        if !table.left_out().is_empty() && !table.is_empty() {
+        if table.may_lack_fields() && !table.is_empty() {
             fields.refuse(reading, file, &verdict.verdict)?;
         }
     }
@@ -147,6 +147,7 @@ fn read(
     }
     let loaded =
         history_file::load_with_fields(reader, format, file, read_as.options, &fields.policy)?;
+    refuse_beside_value(&loaded.reading.history.assumptions, &fields.policy, file)?;
     let Loaded { mut reading, mut notes, format } = loaded;
     let has_moved_keys =
         has_keys_in_values(&reading.history) && reading.history.take_declared_keys_out_of_values();

@@ -44,7 +44,7 @@ fn a_view_refutes_a_history_whose_indeterminate_writes_defeat_the_whole_search()
     let model = format!("--model=python3 -c 'from tribunal_model import serve\n{source}'");
     for (found, expected) in [(2, 0), (1, 1)] {
         let put = |key, value, end: Option<u8>| json!({ "f": "put", "value": { "key": key, "value": value }, "start": 2 * value, "end": end });
-        let scan = json!({ "f": "scan", "input": [0, 2], "output": { "0": found, "1": 0 }, "start": 6, "end": 7 });
+        let scan = json!({ "f": "scan", "input": [-1, 2], "output": { "0": found, "1": 0 }, "start": 6, "end": 7 });
         let open = (1..40).map(|key| put(key, 0, None));
         let history = open.chain([put(0, 1, Some(3)), put(0, 2, Some(5)), scan]).collect();
         let (code, text) = check(&history, &[&model]);
@@ -64,7 +64,7 @@ fn a_broken_model_is_named_with_its_operation_and_its_error_output() {
         ("yield 'x' * 5_000_000", 2, &["more than 4 MiB"]),
         ("yield {1: 2}", 2, &["only strings as keys"]),
         ("return state", 2, &["has to yield"]),
-        ("yield print('noise' * 99999)", 0, &["accepts changed results of read"]),
+        ("yield print('noise' * 99999) or 1", 0, &["accepts changed results of read"]),
     ] {
         let source = format!(
             "import time, tribunal_model\ndef step(state, op): {body}\ntribunal_model.serve(step)"

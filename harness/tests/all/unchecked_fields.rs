@@ -119,3 +119,75 @@ fn transactions_with_repeated_values_are_decided_with_and_without_keys() {
         }
     }
 }
+
+/// Without its flag the history is refused, and with it the verdict is the expected one.
+fn assert_needs_flag(history: &Value, model: &str, field: &str, expected: i32) {
+    let flags = [vec!["--model"], words(model)].concat();
+    let (code, text) = check(history, &flags);
+    assert!(code == 64 && text.contains(&format!("--ignore-field {field} ")), "{history}: {text}");
+    let (code, text) = check(history, &[&flags[..], &["--ignore-field", field]].concat());
+    assert_eq!(code, expected, "{history}: {text}");
+}
+
+#[test]
+fn further_members_and_results_of_events_are_refused_whatever_the_verdict() {
+    let transfer = r#"{"from":0,"to":1,"amount":1,"fee":1}"#;
+    let bank = format!(r#"transfer {transfer} {transfer}; read null {{"0":1,"1":1}}"#);
+    let write = |asked, done| {
+        format!(
+            r#"txn {{"txn":[["w",0,1]]{asked}}} {{"txn":[["w",0,1]]{done}}}; txn [["r",0,null]] [["r",0,1]]"#
+        )
+    };
+    let rejected = r#"write 1 1; write 2 {"applied":false}; read null 1"#;
+    for (model, script, field, expected) in [
+        ("bank", &*bank, "transfer.fee", 0),
+        ("rw-register", &write(r#","table":2"#, ""), "txn.table", 0),
+        ("rw-register", &write("", r#","rows":0"#), "txn.rows", 0),
+        ("counter -c invariant", "increment null 7; read null 1", "increment.result", 0),
+        ("max-register", rejected, "write.applied", 1),
+        ("max-register --stream", rejected, "write.applied", 1),
+    ] {
+        assert_needs_flag(&events(script), model, field, expected);
+    }
+}
+
+#[test]
+fn a_result_beside_the_value_is_refused_by_every_reader() {
+    let transactions = r#"txn [["w",0,1]] [["w",0,1]]; txn [["r",0,null]] [["r",0,1]]"#;
+    let register = "write 1 1; read null 1";
+    for (model, script) in
+        [("register", register), ("register --stream", register), ("rw-register", transactions)]
+    {
+        let mut history = events(script);
+        history[3]["result"] = 2.into();
+        assert_needs_flag(&history, model, "result", 0);
+        let lines = (0..4).map(|at| {
+            format!("{{\"index\":{at},\"time\":{at},{}\n", &history[at].to_string()[1..])
+        });
+        let directory = tempfile::tempdir().unwrap();
+        std::fs::write(directory.path().join("own.jsonl"), String::from_iter(lines)).unwrap();
+        let (code, text) =
+            tribunal(directory.path(), &words(&format!("check own.jsonl --model {model}")));
+        assert!(code == 64 && text.contains("beside"), "{model}: {text}");
+    }
+}
+
+#[test]
+fn a_zero_that_may_be_a_result_and_a_time_that_may_be_an_argument_are_refused() {
+    let serial = |ops: Value| {
+        Value::from_iter((0..).zip(ops.as_array().unwrap()).map(|(at, op)| {
+            json!({ "Input": op[0], "Output": op[1], "Call": 2 * at, "Return": 2 * at + 1 })
+        }))
+    };
+    let add = json!([[{ "Op": "add", "Value": 2 }, 0], [{ "Op": "read" }, 2]]);
+    assert_needs_flag(&serial(add), "counter", "add.result", 0);
+    let (put, get) = (json!([{ "Op": "put", "Value": 1 }]), json!([{ "Op": "get" }, 1]));
+    for (output, field) in
+        [(json!(false), "delete.result"), (json!({ "Found": false }), "delete.Found")]
+    {
+        assert_needs_flag(&serial(json!([put, get, [{ "Op": "delete" }, output]])), "kv", field, 0);
+    }
+    let late = json!([{ "Op": "put", "Value": 2, "Timestamp": 1 }]);
+    assert_needs_flag(&serial(json!([put, late, get])), "kv", "Timestamp", 1);
+    assert_eq!(check(&serial(json!([late, put, get])), &["--model=kv"]).0, 0);
+}

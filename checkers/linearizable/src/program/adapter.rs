@@ -55,6 +55,8 @@ pub(super) struct Adapter<'a> {
     /// The first error, and what the program was asked. From then on no new step is possible, so
     /// every search ends soon, and its result means nothing.
     pub(super) failure: OnceLock<(ModelError, String)>,
+    /// Set once some step has led to another state.
+    pub(super) has_changed: OnceLock<()>,
 }
 
 impl Adapter<'_> {
@@ -193,7 +195,12 @@ impl Model for Adapter<'_> {
             Some(Ok(targets)) if op.is_read_only && targets.iter().any(|it| it != state) => {
                 self.fail_at(*state, op.id, ModelError::Nondeterministic);
             }
-            Some(Ok(targets)) => next.extend(targets),
+            Some(Ok(targets)) => {
+                if targets.iter().any(|it| it != state) {
+                    let _ = self.has_changed.set(());
+                }
+                next.extend(targets);
+            }
             Some(Err(error)) => self.fail_at(*state, op.id, error),
             None => {}
         }

@@ -59,6 +59,13 @@ impl ProgramModel {
         Self { transport, declared, cache: Mutex::new(Cache::new()) }
     }
 
+    /// Starts the program and asks for its initial state. Gives its failure, if it fails.
+    pub fn try_start(&self) -> Option<Judgement> {
+        let error = protocol::init(&*self.transport).err()?;
+        let question = Question { claim: "", semantics: &Semantics::STRICT };
+        Some(self.describe_failure(&question, &error, "its initial state"))
+    }
+
     /// Judges a history. If the program misbehaves, the verdict is `unknown`.
     pub fn check(&mut self, claim: &str, history: &History, budget: &Budget<'_>) -> Judgement {
         // The cache and the search get half of the memory each.
@@ -70,7 +77,13 @@ impl ProgramModel {
         let question = Question { claim, semantics: &Semantics::STRICT };
         let mut judgement = match protocol::init(&*self.transport) {
             Ok(greeting) => {
-                let adapter = Adapter { program: self, greeting, budget, failure: OnceLock::new() };
+                let adapter = Adapter {
+                    program: self,
+                    greeting,
+                    budget,
+                    failure: OnceLock::new(),
+                    has_changed: OnceLock::new(),
+                };
                 adapter.judge(&question, history)
             }
             Err(error) => self.describe_failure(&question, &error, "its initial state"),
@@ -151,6 +164,7 @@ impl Adapter<'_> {
                 return self.program.describe_failure(question, error, request);
             }
             (None, Verdict::Invalid { evidence }) => {
+                self.state_where_it_begins(evidence);
                 let name = impossible_function(evidence);
                 judgement.figures.extend(name.map(|it| (VIOLATED_FIGURE.to_owned(), it)));
             }
@@ -161,7 +175,24 @@ impl Adapter<'_> {
                     .extend((!names.is_empty()).then(|| (UNCHECKED_FIGURE.into(), names)));
             }
         }
+        if judgement.verdict == Verdict::Valid && self.has_changed.get().is_none() {
+            let why = "vacuous: no operation changed the state of the model, so nothing was tested";
+            judgement.verdict = Verdict::Unknown { why: why.to_owned() };
+            return judgement.with_reason(Reason::TooFewOperations);
+        }
         judgement
+    }
+
+    /// A counterexample from the middle of a history would look wrong without its first state.
+    fn state_where_it_begins(&self, evidence: &mut Evidence) {
+        let Evidence::Order(OrderEvidence { steps, sentence, .. }) = evidence else { return };
+        let initial = self.greeting.initial.get();
+        if let Some(first) =
+            steps.first().filter(|it| !protocol::is_same_state(&it.before, initial))
+        {
+            sentence
+                .push_str(&format!(" (before these operations, the state was {})", first.before));
+        }
     }
 }
 

@@ -95,3 +95,37 @@ fn a_violation_is_named_by_its_function_and_shows_states() {
     assert_eq!((Vec::from_iter(judgement.violated()), warning(&judgement)), (vec!["read"], None));
     assert!(format!("{judgement:?}").contains("impossible in the state 299"), "{judgement:?}");
 }
+
+#[test]
+fn a_history_that_never_changes_the_state_tests_nothing() {
+    let judgement = check(|state, _| json!([state]), None, &history(&[("read", 1, 0, Some(1))]));
+    assert!(judgement.has_reason(Reason::TooFewOperations), "{judgement:?}");
+}
+
+/// The appends overlap, and took effect in the reverse order of their invocations.
+#[test]
+fn a_revision_in_the_results_is_found_and_tried_first() {
+    let write = |value: u32| json!({ "f": "append", "input": value, "output": { "header": { "revision": value } }, "start": 40 - value, "end": 99 - value });
+    let all = Vec::from_iter(1..30);
+    let read = json!({ "f": "read", "output": { "all": all, "header": { "revision": 29 } }, "start": 100, "end": 101 });
+    let text = Value::from_iter((1..30).map(write).chain([read])).to_string();
+    let policy = import::fields::FieldPolicy { is_verbatim: true, ..Default::default() };
+    let reading = import::read_with_fields(
+        text.as_bytes(),
+        "",
+        Format::Json,
+        ImportOptions::default(),
+        &policy,
+    );
+    let calls = AtomicU32::new(0);
+    let list = move |state: &Value, op: &Value| {
+        assert!(calls.fetch_add(1, Ordering::Relaxed) < 1000, "the revisions were not used");
+        match op["f"] == "read" {
+            true => Value::from_iter((op["result"]["all"] == *state).then(|| state.clone())),
+            false => json!([Vec::from_iter(
+                state.as_array().into_iter().flatten().chain([&op["value"]])
+            )]),
+        }
+    };
+    assert_eq!(check(list, None, &reading.unwrap().history).word(), "valid");
+}

@@ -1,6 +1,6 @@
 //! The long way: any JSON, and every mistake named.
 
-use super::{Kind, QUOTED_CHARS_MAX, Reads, Rows, micro};
+use super::{Kind, MEMBERS, QUOTED_CHARS_MAX, Reads, Rows, micro};
 use crate::atom::Atom;
 use crate::table::{KeyId, List, Mop, Timestamps};
 use checkers_core::words::quoted;
@@ -22,6 +22,8 @@ impl Rows {
         };
         let (txn, timestamps) = match json.get("txn") {
             Some(txn) => {
+                let mut names = json.as_object().into_iter().flatten().map(|it| it.0.as_str());
+                self.table.has_dropped_fields |= names.any(|it| !MEMBERS.contains(&it));
                 let (start, commit) = (timestamp("start_ts")?, timestamp("commit_ts")?);
                 (txn, Timestamps { start, commit })
             }

@@ -108,6 +108,9 @@ fn talk(tried: &Tried, site: &Site) -> Result<Ending, Failure> {
     let Nodes::Real { deployment, tag } = &site.nodes else {
         return Err(Failure::Internal("`tribunal try` requires real processes".to_owned()));
     };
+    if let Some(why) = harness_run::verdict::user_model::failure_to_start(case) {
+        return Err(Failure::SetUp(why));
+    }
     say(&format!("starting {} nodes of {}", case.spec.nodes, case.target.name));
     let begun = Instant::now();
     let explained = Cell::new(false);

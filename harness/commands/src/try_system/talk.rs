@@ -209,8 +209,12 @@ impl<'a> Talk<'a> {
         ops
     }
 
-    /// The operations that need the result of this one: those of a lock's holder.
-    fn follow_up(&self, op: &Op, result: &Datum) -> Vec<Op> {
+    /// The operations that need the result of this one: those with a saved value, or of a lock's
+    /// holder.
+    fn follow_up(&mut self, op: &Op, result: &Datum) -> Vec<Op> {
+        if let Some(operations) = &mut self.user_operations {
+            return operations.enabled_by(op, result, &mut self.stream);
+        }
         let (Interface::Lock, "acquire", Datum::Pair(token, _)) = (self.interface, op.f, result)
         else {
             return Vec::new();
@@ -330,6 +334,16 @@ impl<'a> Talk<'a> {
                     let cause =
                         "scan has to return its keys in ascending order, without the upper bound";
                     self.findings.add(node, cause, None);
+                }
+                let has_written =
+                    self.done.contains(&"write") && !self.refused.contains(&(node, "write"));
+                let is_short = entries(found).is_some_and(|all| all.len() < 2);
+                if self.uses_ranges && op.f == SCAN && self.is_strict && has_written && is_short {
+                    self.findings.add(
+                        node,
+                        "scan does not return the keys 2 and 3, which were just written",
+                        None,
+                    );
                 }
                 self.done.push(op.f);
                 let is_allowed = !self.is_strict && self.written.contains(found);

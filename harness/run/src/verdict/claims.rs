@@ -102,15 +102,7 @@ pub struct RunClaims<'a> {
 
 pub(super) fn served_functions(claims: &RunClaims<'_>) -> Vec<&'static str> {
     let unserved = &claims.settings.unserved;
-    // Among so many other functions, a short run may have no compare-and-set that matches.
-    let is_rare = |f: &str| f == "cas" && claims.workload.uses_ranges();
-    claims
-        .workload
-        .functions
-        .iter()
-        .copied()
-        .filter(|f| !unserved.contains(f) && !is_rare(f))
-        .collect()
+    claims.workload.functions.iter().copied().filter(|f| !unserved.contains(f)).collect()
 }
 
 /// `a linearizable`, `an atomic`.

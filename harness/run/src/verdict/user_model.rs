@@ -5,6 +5,7 @@ use super::judge::{Spend, judge_within};
 use super::records::ModelResult;
 use crate::model_processes::ModelProcesses;
 use checkers_core::history::History;
+use checkers_core::verdict::Verdict;
 use checkers_linearizable::program::{Declarations, ProgramModel};
 use harness_case::TestCase;
 
@@ -13,6 +14,14 @@ pub fn declarations(case: &TestCase) -> Declarations {
     let operations = declared.iter().flat_map(|it| &it.operations);
     let read_only = operations.filter(|(_, it)| it.read_only).map(|(f, _)| f.clone()).collect();
     Declarations { read_only, order: declared.and_then(|it| it.order.clone()) }
+}
+
+/// Why the model of a case does not start, if it has one.
+pub fn failure_to_start(case: &TestCase) -> Option<String> {
+    match UserModel::of(case)?.program.try_start()?.verdict {
+        Verdict::Unknown { why } => Some(why),
+        _ => None,
+    }
 }
 
 pub(crate) struct UserModel {

@@ -6,11 +6,11 @@ use crate::final_reads::FinalReads;
 use crate::generator::{Context, Generator, Next, Update};
 use crate::question::Question;
 use crate::workload::{Phases, Settings, SettingsError, Workload, WorkloadOption};
-use checkers::ranges::{Claims, check_across_keys, check_keys};
+use checkers::ranges::{Claims, check};
 use checkers_core::budget::Budget;
 use checkers_core::history::{Datum, History, Op};
 use checkers_core::ranges::{BATCH, CHECKER, DELETE, RangeRequest, SCAN};
-use checkers_core::verdict::{Judgement, Verdict};
+use checkers_core::verdict::{Judgement, decisive};
 use std::collections::BTreeSet;
 use targets_core::seed::Seed;
 use targets_systems::catalogue::Interface;
@@ -48,12 +48,8 @@ pub const WORKLOAD: Workload = Workload {
 /// A run has claims of its own, which such a question cannot carry.
 fn check_by_default(sentence: &str, history: &History, budget: &Budget<'_>) -> Judgement {
     let claims = &Claims { sentence, model: "linearizable", has_atomic_scans: false };
-    let keys = check_keys(claims, history, budget);
-    if keys.verdict == Verdict::Valid {
-        check_across_keys(claims, history, true, budget)
-    } else {
-        keys
-    }
+    let all = check(claims, history, &|check| check(budget));
+    decisive(&all).expect("there is at least one judgement").clone()
 }
 
 fn build(settings: &Settings, seed: Seed) -> Result<Phases, SettingsError> {

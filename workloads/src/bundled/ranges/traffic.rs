@@ -33,6 +33,8 @@ pub(super) struct Traffic {
     /// The most keys of one request.
     width: u64,
     reverses_scans: bool,
+    /// Until a compare-and-set has matched, they are frequent: a run without one is vacuous.
+    awaits_swap: bool,
     next_value: i64,
     stream: Stream,
     turn: Rotation,
@@ -71,6 +73,7 @@ impl Traffic {
             undrawn: Vec::new(),
             width,
             reverses_scans: reverses_scans.or(Err(refusal))?,
+            awaits_swap: !settings.unserved.contains(&"cas"),
             next_value: FIRST_VALUE,
             stream,
             turn: Rotation::default(),
@@ -99,6 +102,7 @@ impl Traffic {
         }
         if self.undrawn.is_empty() {
             self.undrawn.clone_from(&self.functions);
+            self.undrawn.extend(["cas"; 6].iter().filter(|_| self.awaits_swap));
         }
         let f = take_any(&mut self.undrawn, &mut self.stream);
         let (mut group, held) = self.groups.with_any(&mut self.stream, |group, held, _| {
@@ -158,8 +162,11 @@ impl Generator for Traffic {
             .map_or(Next::Pending, |thread| Next::Op { thread, op: self.draw() })
     }
 
-    /// A crash may have torn an indeterminate batch, which further writes would hide.
     fn update(&mut self, _: &Context<'_>, update: &Update<'_>) {
+        if let Update::Completed { op: Op { f: "cas", .. }, outcome: Outcome::Ok(_), .. } = update {
+            self.awaits_swap = false;
+        }
+        // A crash may have torn an indeterminate batch, which further writes would hide.
         if let Update::Completed { op, outcome: Outcome::Info(_), .. } = update
             && let Some(RangeRequest::Batch(entries)) = RangeRequest::of(op)
         {

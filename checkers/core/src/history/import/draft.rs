@@ -105,6 +105,8 @@ pub(super) struct Extra {
     pub(super) operation: Option<String>,
     /// All other fields, by name. Some say how it ended.
     pub(super) others: Vec<(String, String)>,
+    /// `input` and `output` with their names, unless the maps are known to be whole operations.
+    pub(super) operands: Vec<(String, String)>,
     /// The type is none of an event: it may be what the operation does.
     pub(super) fault: Option<Box<Fault>>,
 }

@@ -13,7 +13,8 @@
 use super::draft::{Draft, NEVER_NS};
 use super::fields::{FieldPolicy, RESULT, UncheckedField};
 use super::outcome::{
-    Answer, Expects, Outcome, is_acknowledgement, is_metadata, is_outcome_field, is_zero,
+    Answer, Expects, Outcome, is_acknowledgement, is_metadata, is_outcome_field, is_presence,
+    is_time, is_zero,
 };
 use super::pieces::{Moment, Piece, UNIT, moment};
 use super::rules::Rules;
@@ -128,6 +129,22 @@ fn unused_input_field(input: &Json, f: &str, used: &Json) -> Option<UncheckedFie
     Some(UncheckedField::new("Input.", name, value))
 }
 
+/// A zero is an unused field only where it cannot be a result: it may also be a sum, or say that a
+/// delete has found nothing.
+fn meaningful_zero(f: &str, output: &Json) -> Option<UncheckedField> {
+    match output {
+        _ if WRITES.contains(&f) => None,
+        Json::Bool(_) | Json::Number(_) => {
+            is_zero(output).then(|| UncheckedField::new("", &format!("{f}.{RESULT}"), output))
+        }
+        Json::Object(fields) if f == "delete" => {
+            let (name, value) = fields.iter().find(|it| is_presence(it.0) && !it.1.is_null())?;
+            Some(UncheckedField::new("", &format!("{f}.{name}"), value))
+        }
+        _ => None,
+    }
+}
+
 /// An operation as it was recorded.
 struct Recorded<'a> {
     f: Option<String>,
@@ -207,7 +224,7 @@ impl Recorded<'_> {
         };
         let is_accounted_for = has_result
             || outcome.kind == EventType::Info
-            || is_zero(result)
+            || is_zero(result) && !(policy.distrusts_echoes && result.is_number())
             || is_acknowledgement(result)
             || result == argument && !policy.distrusts_echoes
             || policy.ignores(name, RESULT);
@@ -219,6 +236,15 @@ impl Recorded<'_> {
         .or_else(|| {
             (!is_accounted_for)
                 .then(|| UncheckedField::new("", &format!("{name}.{RESULT}"), result))
+        })
+        .or_else(|| {
+            let is_echo = output == *argument && !policy.distrusts_echoes;
+            let has_returned = outcome.kind == EventType::Ok || outcome.is_unconfirmed;
+            let is_dropped = expects == Expects::Acknowledgement
+                && has_returned
+                && !is_echo
+                && !policy.ignores(name, RESULT);
+            is_dropped.then(|| meaningful_zero(f?, &output))?
         });
         unchecked.map_or(Ok(()), |it| Err(it.to_string()))?;
         if reads && (self.input.is_object() || asked.value == self.value) {
@@ -270,6 +296,16 @@ pub(super) fn piece_of_interval(draft: &mut Draft, rules: &mut Rules) -> Fallibl
             )));
         }
     };
+    if let (Json::Object(fields), None, false) =
+        (&input, &rules.assumptions.time_in_input, is_verbatim)
+    {
+        let f = named.as_deref().unwrap_or_default();
+        let time = fields
+            .iter()
+            .find(|(name, it)| is_time(name) && !is_zero(it) && !rules.fields.ignores(f, name));
+        rules.assumptions.time_in_input =
+            time.map(|(name, it)| UncheckedField::new("Input.", name, it));
+    }
     let mut outcome_fields = Vec::new();
     for (name, text) in &extra.others {
         if rules.fields.ignores(named.as_deref().unwrap_or_default(), name) || is_metadata(name) {

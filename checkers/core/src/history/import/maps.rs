@@ -23,7 +23,7 @@ use crate::history::jsonl::fast::{self, Values};
 use crate::history::jsonl::order::Order;
 use crate::history::nil::{self, NilAnswer};
 use crate::history::quote::quote;
-use crate::history::{Event, EventType, Process};
+use crate::history::{Datum, Event, EventType, Process};
 use std::io::BufRead;
 
 #[derive(Debug)]
@@ -151,6 +151,11 @@ impl Field {
     }
 }
 
+/// Whether a field of this name holds an argument or a result.
+pub(in crate::history) fn is_operand(name: &[u8]) -> bool {
+    matches!(Field::loosely(name), Field::Input | Field::Output)
+}
+
 impl<R: BufRead> MapEvents<R> {
     pub(super) fn new(reader: Ahead<R>, dialect: Dialect, rules: Rules) -> Self {
         let forms = Forms::new(reader, dialect);
@@ -185,7 +190,24 @@ impl<R: BufRead> MapEvents<R> {
         if !self.next_map()? {
             return Ok(None);
         }
+        self.note_operands();
         self.rules.admit(&self.draft).map(Some)
+    }
+
+    fn note_operands(&mut self) {
+        let Self { draft, rules, .. } = self;
+        let (Some(extra), Some(kind)) = (&draft.extra, draft.kind) else { return };
+        if draft.process.is_some_and(|it| it.is == Process::NEMESIS) {
+            return;
+        }
+        for (name, text) in &extra.operands {
+            let (f, value) = (
+                draft.f.map_or("txn", |f| rules.symbols.text(f)),
+                draft.value_json(&rules.symbols),
+            );
+            let found = Datum::from_json_text(text).to_json();
+            rules.assumptions.note_beside_value(kind.is, f, &value, name, found);
+        }
     }
 
     /// What to do if the first map is no event because it wraps the history.
@@ -258,6 +280,7 @@ impl<R: BufRead> MapEvents<R> {
         }
         if of_nemesis || matches!(kind, Some(EventType::Invoke) | None) {
             self.maps = if of_nemesis { Maps::Unknown } else { Maps::Events };
+            self.note_operands();
             return self.rules.admit(&self.draft).map(Some);
         }
         // A completion that nothing was before: either all are, or this one is too much.
@@ -267,6 +290,7 @@ impl<R: BufRead> MapEvents<R> {
             if self.draft.kind.is_some_and(|kind| kind.is == EventType::Invoke) {
                 return Err(alone);
             }
+            self.note_operands();
             self.pieces.push(piece_of_completion(&self.draft, &mut self.rules)?);
             if !self.next_map()? {
                 break;
@@ -350,6 +374,10 @@ impl<R: BufRead> MapEvents<R> {
                 }
             }
             let other = self.other_field(field, token);
+            let operand = (matches!(field, Field::Input | Field::Output)
+                && self.maps != Maps::Pieces)
+                .then(|| self.forms.name(token).map(str::to_owned))
+                .transpose()?;
             let may_wrap = self.maps == Maps::Unknown && field != Field::Value;
             let name = if may_wrap { self.forms.plain_name(token) } else { None };
             let name = name.map(|name| quote(&String::from_utf8_lossy(name)));
@@ -369,6 +397,10 @@ impl<R: BufRead> MapEvents<R> {
                 self.forms.skip(token)?;
             } else if !self.forms.is_nil(token) {
                 self.take(field, token)?;
+                if let (Some(name), Some(extra)) = (operand, &mut self.draft.extra) {
+                    let text = slot(extra, field).and_then(|it| it.clone());
+                    extra.operands.extend(text.map(|text| (name, text)));
+                }
             }
         }
     }
@@ -487,7 +519,7 @@ impl<R: BufRead> MapEvents<R> {
             | Field::Output
             | Field::Client
             | Field::Operation => {
-                if *maps == Maps::Events {
+                if *maps == Maps::Events && !matches!(field, Field::Input | Field::Output) {
                     return forms.skip(token);
                 }
                 let mut text = String::new();

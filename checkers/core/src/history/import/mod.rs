@@ -32,7 +32,8 @@ mod tests;
 
 pub use super::remark::Remark;
 pub use detect::detect;
-pub use outcome::is_acknowledgement;
+pub(super) use maps::is_operand;
+pub use outcome::{is_acknowledgement, is_metadata};
 
 use super::edn::{Dialect, Fallible};
 use super::jsonl::ahead::Ahead;
@@ -173,7 +174,11 @@ impl<R: BufRead> Events<R> {
 
     #[doc(hidden)]
     pub fn assumptions(&self) -> Assumptions {
-        self.rules().map(|rules| rules.assumptions.clone()).unwrap_or_default()
+        match &self.source {
+            Source::Jsonl(events) => events.assumptions().clone(),
+            Source::Maps(events) => events.rules.assumptions.clone(),
+            Source::Log(_) => Assumptions::default(),
+        }
     }
 
     /// The next event and its index; nothing at the end of the file, and after an error.

@@ -35,8 +35,10 @@ enum Role {
     Absent,
     /// A version, which no built-in model checks.
     Version,
-    /// Who has sent or served it, and when.
+    /// Who has sent or served it.
     Metadata,
+    /// When that was.
+    Time,
 }
 
 fn role(name: &str) -> Option<Role> {
@@ -54,20 +56,31 @@ fn role(name: &str) -> Option<Role> {
         "exists" | "exist" | "found" | "present" => Role::Exists,
         "notfound" | "missing" | "absent" | "empty" => Role::Absent,
         "revision" | "modrevision" | "createrevision" | "version" => Role::Version,
-        "time" | "timestamp" | "node" | "nodeid" | "server" | "client" | "clientid" | "process" => {
-            Role::Metadata
-        }
+        "time" | "timestamp" => Role::Time,
+        "node" | "nodeid" | "server" | "client" | "clientid" | "process" => Role::Metadata,
         _ => return None,
     })
 }
 
 /// Whether a field of this name, beside `start` and `end`, says how the operation ended.
 pub(super) fn is_outcome_field(name: &str) -> bool {
-    role(name).is_some_and(|role| !matches!(role, Role::Value | Role::Result | Role::Metadata))
+    role(name).is_some_and(|role| {
+        !matches!(role, Role::Value | Role::Result | Role::Metadata | Role::Time)
+    })
 }
 
-pub(super) fn is_metadata(name: &str) -> bool {
-    role(name) == Some(Role::Metadata)
+/// Whether a field says who has sent or served an operation, or when.
+pub fn is_metadata(name: &str) -> bool {
+    matches!(role(name), Some(Role::Metadata | Role::Time))
+}
+
+pub(super) fn is_time(name: &str) -> bool {
+    role(name) == Some(Role::Time)
+}
+
+/// Whether a field says whether the key exists.
+pub(super) fn is_presence(name: &str) -> bool {
+    matches!(role(name), Some(Role::Exists | Role::Absent))
 }
 
 /// Whether a result says no more than that its operation has succeeded.
@@ -208,7 +221,7 @@ impl Answer {
     fn add(&mut self, role: Role, value: &Json) -> Option<()> {
         let has_result = matches!(self.expects, Expects::Reading | Expects::Result);
         match (role, value) {
-            (Role::Metadata, _) | (_, Json::Null) => {}
+            (Role::Metadata | Role::Time, _) | (_, Json::Null) => {}
             (Role::Swapped, Json::Bool(swapped)) if self.expects == Expects::Swap => {
                 self.swapped = Some(*swapped);
             }

@@ -14,6 +14,7 @@
 
 use super::order::{Field, Order};
 use super::scan::{self, Word};
+use crate::history::import::is_operand;
 use crate::history::{EventType, NOTHING, Process, Shape, Symbol, Symbols, Value};
 
 /// Deeper values go the long way, which has its own bound.
@@ -303,8 +304,10 @@ impl<'a> Cursor<'a> {
     /// Goes over a field that means nothing here.
     fn other(&mut self) -> Option<()> {
         let start = self.at;
-        // Only the strict readers look at the marks of final reads, nil answers and keys.
-        if matches!(self.inside()?, b"final?" | b"nil-means" | b"independent?") {
+        // Only the strict readers look at the marks of final reads, nil answers and keys, and at
+        // misplaced arguments and results.
+        let name = self.inside()?;
+        if matches!(name, b"final?" | b"nil-means" | b"independent?") || is_operand(name) {
             return None;
         }
         self.skip(b":")?;

@@ -15,7 +15,8 @@ use super::ahead::Ahead;
 use super::fast::{self, Plain, Values};
 use super::known::Known;
 use super::order::Order;
-use crate::history::import::Remark;
+use crate::history::import::fields::Assumptions;
+use crate::history::import::{Remark, is_operand};
 use crate::history::nil::{self, NilAnswer};
 use crate::history::paired;
 use crate::history::pairing::Misfit;
@@ -23,6 +24,7 @@ use crate::history::quote::quote;
 use crate::history::{Datum, Event, EventType, History, Process, Shape, Symbol, Symbols, Value};
 use serde::Deserialize;
 use serde_json::value::RawValue;
+use std::collections::BTreeMap;
 use std::io::{self, BufRead};
 
 /// The longest line that is read, in bytes. A line longer than this is no event, and must not fill
@@ -222,6 +224,11 @@ impl<R: BufRead> Events<R> {
     /// The names that the events so far have in common.
     pub fn symbols(&self) -> &Symbols {
         &self.parser.symbols
+    }
+
+    #[doc(hidden)]
+    pub fn assumptions(&self) -> &Assumptions {
+        &self.parser.assumptions
     }
 
     /// The rules that the events follow.
@@ -472,16 +479,27 @@ struct Parser {
     /// The last value, where values are kept as text, and its column.
     text: String,
     text_column: usize,
+    assumptions: Assumptions,
 }
 
 impl Parser {
     fn line(&mut self, line: &[u8], values: Values) -> Result<Event, Bad> {
         let fields = fields(line)?;
         self.text_column = fields.value.map_or(1, |raw| column(line, raw.get()));
-        self.event(&fields, values).map_err(|Field { raw, expected }| {
+        let event = self.event(&fields, values).map_err(|Field { raw, expected }| {
             let problem = format!("{expected}, found {}", quote(raw.get()));
             Bad { column: column(line, raw.get()), problem, nature: Nature::Wrong }
-        })
+        })?;
+        if event.process != Process::NEMESIS {
+            let all: BTreeMap<String, &RawValue> = serde_json::from_slice(line).unwrap_or_default();
+            let json = |raw: &RawValue| Datum::from_json_text(raw.get()).to_json();
+            for (name, raw) in all.iter().filter(|it| is_operand(it.0.as_bytes())) {
+                let (f, value) =
+                    (self.symbols.text(event.f), fields.value.map(json).unwrap_or_default());
+                self.assumptions.note_beside_value(event.kind, f, &value, name, json(raw));
+            }
+        }
+        Ok(event)
     }
 
     fn event<'a>(&mut self, fields: &Fields<'a>, values: Values) -> Result<Event, Field<'a>> {

@@ -8,7 +8,7 @@ use checkers_core::history::History;
 use checkers_core::ranges::ATOMIC_SCANS;
 use checkers_core::reason::Reason;
 use checkers_core::service::{Record, verify};
-use checkers_core::verdict::{Judgement, Verdict};
+use checkers_core::verdict::Judgement;
 use targets_systems::catalogue::Interface;
 use workloads::catalogue::runs_test_commands;
 use workloads::eventual::{EVENTUAL, questions_left};
@@ -66,13 +66,7 @@ pub(crate) fn judge_model(
     if claims.workload.uses_ranges() {
         let has_atomic_scans = claims.settings.option(ATOMIC_SCANS) == Some("true");
         let claims = &ranges::Claims { sentence, model: claims.claim, has_atomic_scans };
-        let keys = claims
-            .constrains_reads()
-            .then(|| give_budget(&|budget| ranges::check_keys(claims, history, budget)));
-        let are_valid = keys.iter().all(|it| it.verdict == Verdict::Valid);
-        let across =
-            give_budget(&|budget| ranges::check_across_keys(claims, history, are_valid, budget));
-        return keys.into_iter().chain([across]).collect();
+        return ranges::check(claims, history, give_budget);
     }
     let mut questions = (claims.workload.questions)(claims.settings);
     if claims.claim == EVENTUAL {
