@@ -48,5 +48,7 @@ mod roll_call;
 #[doc(hidden)]
 pub mod signature;
 pub mod user_checker;
+#[doc(hidden)]
+pub mod value_path;
 
 pub use api::*;

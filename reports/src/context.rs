@@ -19,6 +19,9 @@ pub struct RunContext {
     pub crash_states: Vec<String>,
     /// The result of `tribunal explain`.
     pub explanation: Option<crate::explanation::Explanation>,
+    /// What the markers of `--mark-values` have shown.
+    #[doc(hidden)]
+    pub value_paths: checkers_core::value_path::ValuePaths,
     /// An excerpt of each log.
     pub logs: Vec<LogExcerpt>,
     /// Whether the page is stored in the run's directory, beside [`crate::STYLESHEET_NAME`]. Only

@@ -12,6 +12,7 @@ use crate::operations::Operations;
 use crate::scene::Scene;
 use crate::silence::SilenceView;
 use crate::trail::Trail;
+use crate::value_path::PathView;
 use crate::{RunContext, text};
 use checkers_core::verdict::{Evidence, Judgement, Verdict};
 
@@ -34,6 +35,7 @@ pub(crate) struct Finding {
     pub(crate) sentence: String,
     pub(crate) scene: Option<Scene>,
     pub(crate) trail: Option<Trail>,
+    pub(crate) path: Option<PathView>,
     pub(crate) leases: Option<Leases>,
     pub(crate) drawing: Drawing,
 }
@@ -82,8 +84,14 @@ impl Findings {
         let drawn = drawn.map(|(number, ((checker, evidence), focus))| Finding {
             checker: text::bounded(checker, 60),
             sentence: text::plain_long(evidence.sentence()),
-            scene: focus.as_ref().map(|focus| Scene::of(evidence, focus, cluster, context, &logs)),
+            scene: focus
+                .as_ref()
+                .map(|focus| Scene::of(checker, evidence, focus, cluster, context, &logs)),
             trail: Trail::of(checker, evidence, operations.history, cluster, &logs),
+            path: context
+                .value_paths
+                .path_of(checker)
+                .map(|it| PathView::of(it, &cluster.nodes, &logs)),
             leases: match evidence {
                 Evidence::Order(order) if *checker == leases::CHECKER => {
                     Leases::of(order, operations)
@@ -99,6 +107,10 @@ impl Findings {
             },
         });
         Self { drawn: drawn.collect(), omitted, logs }
+    }
+
+    pub(crate) fn first_path(&self) -> Option<&PathView> {
+        self.drawn.first()?.path.as_ref()
     }
 
     /// The spans of time of the counterexamples.

@@ -120,6 +120,11 @@ pub struct FindingRow {
     pub standing: String,
     /// The failing cases that it explains.
     pub cases: u64,
+    /// The path of a missing write in a sentence, and the report of the run with markers.
+    #[doc(hidden)]
+    pub value_path: Option<String>,
+    #[doc(hidden)]
+    pub marked_report: Option<String>,
     /// The steps of its scenario.
     pub steps: Vec<String>,
     /// Lines that say what its power failures left on the disks.
@@ -225,6 +230,8 @@ mod tests {
         let finding = FindingRow {
             title: hostile(),
             remarks: vec![hostile()],
+            value_path: Some(hostile()),
+            marked_report: Some(hostile()),
             sentence: hostile(),
             steps: vec![hostile()],
             crash_states: vec![hostile()],

@@ -81,6 +81,7 @@ mod text;
 mod timeline;
 mod trail;
 mod unique_value;
+mod value_path;
 mod view;
 mod warnings;
 

@@ -33,6 +33,7 @@ pub const STYLE: &str = concat!(
     include_str!("../assets/sequence.css"),
     include_str!("../assets/scene.css"),
     include_str!("../assets/logs.css"),
+    include_str!("../assets/value-path.css"),
 );
 
 /// The file beside a report that should hold [`STYLE`]. Jenkins' default policy blocks scripts and

@@ -49,13 +49,17 @@ pub(crate) struct Scene {
 
 impl Scene {
     pub(crate) fn of(
+        checker: &str,
         evidence: &Evidence,
         focus: &Focus<'_>,
         cluster: &Cluster<'_>,
         context: &RunContext,
         logs: &LogView,
     ) -> Self {
-        let node = focus.anchor().node.as_deref().and_then(|name| cluster.position(name));
+        // The node that a client has asked may only have forwarded the request.
+        let of_path = context.value_paths.path_of(checker).and_then(|it| it.node.as_deref());
+        let node =
+            of_path.or(focus.anchor().node.as_deref()).and_then(|name| cluster.position(name));
         let label = if is_note(focus.offending) { "Event" } else { "Exposed by" };
         let lost = focus.lost.map(|op| scene_op("Lost write", op));
         let exposed = Some(focus.offending).filter(|op| focus.lost != Some(*op));

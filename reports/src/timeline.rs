@@ -75,6 +75,7 @@ impl Timeline {
             builder.violations(),
         ];
         rows.extend((0..cluster.nodes.len()).map(|node| builder.node(cluster, node)));
+        rows.push(builder.activity());
         rows.retain(|row| !row.segments.is_empty());
         Self { end_us: end_ns / 1_000, rows, bands }
     }
@@ -155,6 +156,20 @@ impl Builder<'_> {
             }
         });
         row("violation", marks.collect())
+    }
+
+    /// A tick for each file operation and connection that the log view has.
+    fn activity(&self) -> StripRow {
+        let marks = self.logs.rows.iter().filter(|row| row.class == "activity").map(|mark| {
+            let time_ns = mark.time_ns.unwrap_or(0).unsigned_abs();
+            Segment {
+                title: format!("{} {} at {}", mark.source, mark.text, text::fine_moment(time_ns)),
+                log_row: mark.id,
+                width: "3".to_owned(),
+                ..self.segment(time_ns, time_ns, "leader", "")
+            }
+        });
+        row("nearby I/O", marks.take(MARKS_MAX).collect())
     }
 
     /// Later segments are drawn over earlier ones.

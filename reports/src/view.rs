@@ -136,12 +136,16 @@ impl View {
             trace.map(|trace| Sequence::of(trace, operations, happenings, &evidence_rows));
         let series = Series::of(operations);
         let clockwork = Clockwork::of(operations);
+        let mut scope = Scope::of(facts, operations, &cluster, judgements);
+        scope
+            .tested
+            .extend(context.value_paths.describe_syncs().map(|it| format!("Marked values, {it}")));
         let header = header(facts, operations, &cluster, judgements);
         Self {
             title: text::plain(&format!("{}: {} {}", header.word, facts.target, facts.workload)),
             run: text::plain(&facts.run),
             losses: losses::summarise(operations.history, &context.lost_writes, &cluster),
-            scope: Scope::of(facts, operations, &cluster, judgements),
+            scope,
             timeline: Timeline::of(operations.end_ns, happenings, &cluster, &findings.logs),
             is_in_run_directory: context.is_in_run_directory,
             moments: context

@@ -20,6 +20,7 @@ pub mod stats;
 pub mod still_answering;
 pub mod timeline;
 pub mod vacuity;
+pub mod value_path;
 pub mod verdict;
 pub mod watch;
 pub mod words;

@@ -106,6 +106,7 @@ reasons! {
     TestPanicked = "test-panicked": "A check, a model or a fault of a test in Rust panicked."
     ModelFailed = "model-failed": "A model program crashed, hung or gave an unusable answer."
     LenientModel = "lenient-model": "A model program accepts deliberately changed results."
+    KeptData = "kept-data": "Which data directories of an invalid run were kept as evidence."
 }
 
 impl Reason {

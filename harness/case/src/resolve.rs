@@ -35,6 +35,7 @@ impl TestCase {
         let environment = draft.environment()?;
         let CaseDraft { system, mut spec } = draft;
         let system = system.with_value_size(spec.value_size)?.with_sql(&spec.options)?;
+        let system = system.with_markers(spec.mark_values)?;
         let target = system.target;
         let is_exec = !spec.command.is_empty();
         if let Some(config) = system.configuration.filter(|_| !is_exec) {

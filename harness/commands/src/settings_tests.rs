@@ -39,6 +39,7 @@ const SETTINGS: &[(&str, &str, &str)] = &[
     ("keep-data", "", "sim"),
     ("keys", "77", ""),
     ("link-delay", "1000us..2000us", "local"),
+    ("mark-values", "", "bundled"),
     ("mix", "9,2,1", ""),
     ("nodes", "6", ""),
     ("on", "docker", ""),

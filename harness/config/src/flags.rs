@@ -98,6 +98,8 @@ impl PartialSpec {
                 typed.scenario = Some(Some(steps.to_owned()));
             } else if option == "events=on" {
                 typed.events = Some(true);
+            } else if option == "mark-values=on" {
+                typed.mark_values = Some(true);
             } else if option == "coverage=on" {
                 typed.coverage = Some(true);
             } else if option == "restart-crashed=on" {
@@ -114,6 +116,7 @@ impl PartialSpec {
         self.disk_model.take_if(|model| model.is_none());
         self.crash_states.take_if(|count| count.is_none());
         self.events.take_if(|records| !*records);
+        self.mark_values.take_if(|marks| !*marks);
         self.coverage.take_if(|records| !*records);
         self.restart_crashed.take_if(|restarts| !*restarts);
         Ok(self.over(typed))
@@ -221,6 +224,7 @@ impl CaseSpec {
             ("check-budget", millis(Some(self.check_budget))),
             ("deny-warnings", switch(self.deny_warnings)),
             ("coverage", switch(self.coverage)),
+            ("mark-values", switch(self.mark_values)),
             ("keep-data", switch(self.keep_data)),
             ("progress", choice(Some(self.progress))),
             ("json", switch(self.json)),

@@ -232,6 +232,10 @@ settings! {
     #[arg(long, help_heading = "Output")]
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     coverage: bool,
+    /// Write values as 16-digit markers, and show the path of a lost one through files and packets
+    #[arg(long, help_heading = "Output")]
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    mark_values: bool,
     /// Keep the nodes' data directories in the run directory
     #[arg(long, help_heading = "Output")]
     keep_data: bool,

@@ -90,6 +90,19 @@ impl SystemUnderTest {
         Self::described(self.argument, config.with_value_size(sizes).map_err(|why| refuse(&why))?)
     }
 
+    /// The same system with clients that mark their values, if they can.
+    pub fn with_markers(self, marks_values: bool) -> Result<Self, Failure> {
+        if marks_values && self.configuration.is_none() {
+            let why = "bundled systems store integers";
+            return Err(Failure::Usage(format!(
+                "--mark-values does not apply to {}: {why}",
+                self.argument
+            )));
+        }
+        let marked = self.configuration.and_then(|it| it.with_markers(marks_values));
+        marked.map_or(Ok(self), |config| Self::described(self.argument, config))
+    }
+
     /// The same system with the SQL forms that these values of `--set` select.
     pub fn with_sql(self, options: &[String]) -> Result<Self, Failure> {
         let Some(config) = self.configuration else { return Ok(self) };

@@ -81,6 +81,10 @@ pub fn start_with(
     if case.spec.coverage {
         environment.record_coverage(super::code_coverage::prepare(run)?);
     }
+    // The traffic of an existing service passes through the switch only during a fault.
+    if case.spec.mark_values && !deployment.outlives_run() {
+        environment.trace_packets();
+    }
     if case.watches_events() {
         environment.watch_events(&run.file("nodes"));
     }
@@ -182,15 +186,26 @@ pub fn on_fresh_keys(
 
 /// Removes what the nodes wrote to their disks, unless it shall be kept.
 pub fn remove_data(case: &TestCase, run: &RunDir) {
-    if case.spec.keep_data {
-        return;
-    }
-    for node in (0..case.spec.nodes).map(NodeId) {
+    remove_configuration(case, run);
+    for directory in data_directories(case, run).iter().filter(|_| !case.spec.keep_data) {
         // A folder that stays is a nuisance, and no reason to lose the verdict.
-        for directory in ["data", CONFIG_DIRECTORY] {
-            let _ = fs::remove_dir_all(run.file("nodes").join(node.to_string()).join(directory));
-        }
+        let _ = fs::remove_dir_all(directory);
     }
+}
+
+/// The same for their configuration files alone, which may hold secrets.
+pub(crate) fn remove_configuration(case: &TestCase, run: &RunDir) {
+    for node in (0..case.spec.nodes).map(NodeId).filter(|_| !case.spec.keep_data) {
+        let _ = fs::remove_dir_all(run.file("nodes").join(node.to_string()).join(CONFIG_DIRECTORY));
+    }
+}
+
+/// Those in the run's directory. A service has one for each volume that was copied there.
+pub(crate) fn data_directories(case: &TestCase, run: &RunDir) -> Vec<PathBuf> {
+    let nodes = (0..case.spec.nodes).map(|node| run.file("nodes").join(NodeId(node).to_string()));
+    let entries = nodes.flat_map(fs::read_dir).flatten().flatten();
+    let is_data = |name: &str| name == "data" || name.starts_with("data-volume");
+    entries.filter(|it| it.file_name().to_str().is_some_and(is_data)).map(|it| it.path()).collect()
 }
 
 /// The run's folder for nodes, which are started in folders of their own.

@@ -18,6 +18,7 @@ pub mod runner;
 pub mod shortcuts;
 pub mod test_data;
 pub mod trial;
+pub mod value_paths;
 pub mod verdict;
 
 #[cfg(test)]

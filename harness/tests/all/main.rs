@@ -79,6 +79,7 @@ mod slow {
     mod tutorial;
     mod untrusted_text;
     mod user_workload;
+    mod value_paths;
     mod value_size;
     mod verify;
     mod watch;

@@ -13,6 +13,9 @@ use crate::story::FAULTS_MAX;
 use crate::{RunContext, text};
 use std::fmt::Write as _;
 
+/// File operations and connections.
+const ACTIVITY_ROWS_MAX: usize = 800;
+
 /// A line of a log, or an event of the run between them.
 #[derive(Clone, Debug)]
 pub(crate) struct LogRow {
@@ -24,7 +27,7 @@ pub(crate) struct LogRow {
     /// Its number in the full log; zero for an event of the run.
     pub(crate) number: u64,
     pub(crate) text: String,
-    /// `line`, `fault`, `leader` or `violation`.
+    /// `line`, `activity`, `fault`, `leader` or `violation`.
     pub(crate) class: &'static str,
 }
 
@@ -75,6 +78,16 @@ impl LogView {
                 class: "line",
             }));
         }
+        rows.extend(context.value_paths.activity.iter().take(ACTIVITY_ROWS_MAX).map(|step| {
+            LogRow {
+                id: 0,
+                time_ns: Some(signed(step.time_ns)),
+                source: text::bounded(step.node.as_deref().unwrap_or("clients"), 40),
+                number: 0,
+                text: text::plain(&step.text),
+                class: "activity",
+            }
+        }));
         rows.sort_by_key(|row| row.time_ns.unwrap_or(i64::MAX));
         rows.iter_mut().enumerate().for_each(|(id, row)| row.id = id);
         let files = context.logs.iter().map(|log| file(log, context.is_in_run_directory));

@@ -425,6 +425,16 @@ pub trait Environment: Send {
         Err(unsupported("choosing what survives a power failure"))
     }
 
+    /// Records connections and the markers in packets from now on, where packets can be seen.
+    #[doc(hidden)]
+    fn trace_packets(&mut self) {}
+
+    /// What that has recorded so far.
+    #[doc(hidden)]
+    fn packet_trace(&self) -> Option<checkers_core::value_path::trace::Trace> {
+        None
+    }
+
     /// Passes a request to each disk that holds files of a node.
     fn ask_disks(
         &mut self,

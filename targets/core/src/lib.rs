@@ -33,6 +33,7 @@ pub mod inspection;
 pub mod interfaces;
 pub mod kv_client;
 pub mod links;
+pub mod markers;
 pub mod masking_client;
 pub mod node;
 pub mod node_clock;

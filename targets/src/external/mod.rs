@@ -75,6 +75,7 @@ use targets_clients::drivers::{ConfigError, Connection, SqlForms, StorableHeader
 use targets_core::address_book::AddressBook;
 use targets_core::client::AnyClient;
 use targets_core::interfaces::Interface;
+use targets_core::markers::MarkingClient;
 use targets_core::masking_client::MaskingClient;
 use targets_core::node::{NodeConfig, NodeError};
 use targets_core::remote_client::Language;
@@ -103,6 +104,8 @@ pub struct SystemConfig {
     /// The range of the sizes that clients pad values to, in bytes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     value_size: Option<(u32, u32)>,
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    marks_values: bool,
     #[serde(default, skip_serializing_if = "SqlForms::is_plain")]
     sql: SqlForms,
     /// The value of `nodes`, if it is a list.
@@ -139,6 +142,7 @@ impl SystemConfig {
             ready_headers: StorableHeaders::new(),
             files: BTreeMap::new(),
             value_size: None,
+            marks_values: false,
             sql: SqlForms::default(),
             node_counts: Vec::new(),
             written,
@@ -160,6 +164,7 @@ impl SystemConfig {
         Self {
             files: files.iter().map(fill).collect(),
             value_size: self.value_size,
+            marks_values: self.marks_values,
             sql: self.sql.clone(),
             node_counts: self.node_counts.clone(),
             written: self.written.clone(),
@@ -170,6 +175,22 @@ impl SystemConfig {
     /// The range of the sizes that clients pad values to, unless `[client]` decides.
     pub fn value_size(&self) -> Option<(u32, u32)> {
         self.value_size
+    }
+
+    /// Whether its clients write marked values.
+    #[doc(hidden)]
+    pub fn marks_values(&self) -> bool {
+        self.marks_values
+    }
+
+    /// The same with or without marked values; nothing if that changes nothing or is not supported.
+    #[doc(hidden)]
+    pub fn with_markers(&self, marks_values: bool) -> Option<Self> {
+        (marks_values != self.marks_values).then_some(())?;
+        let (interface, driver) =
+            (self.description.interface().ok()?, self.description.driver().ok()?);
+        targets_clients::drivers::Encoding::check_longer_values(interface, driver).ok()?;
+        Some(Self { marks_values, ..self.clone() })
     }
 
     /// The same with another [`Self::value_size`].
@@ -431,7 +452,10 @@ impl System for ExternalSystem {
         connection.connect_commands = Some(test_commands::connect);
         let clients = description.driver().and_then(|driver| driver.connect(&connection));
         let clients = clients.map_err(|error| error.to_string())?;
-        Ok(clients.into_iter().map(MaskingClient::wrap).collect())
+        let mark = |client| {
+            if self.0.marks_values { Box::new(MarkingClient(client)) as AnyClient } else { client }
+        };
+        Ok(clients.into_iter().map(mark).map(MaskingClient::wrap).collect())
     }
 }
 

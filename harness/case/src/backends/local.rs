@@ -75,7 +75,7 @@ impl Backend for Local {
     }
 
     fn flags(&self) -> &'static [&'static str] {
-        &["fabric", "keep-data"]
+        &["fabric", "keep-data", "mark-values"]
     }
 
     fn uses_local_programs(&self) -> bool {

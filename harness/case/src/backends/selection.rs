@@ -94,6 +94,7 @@ impl Selection {
             ("sync-delay", spec.sync_delay != calm.sync_us),
             ("fabric", spec.fabric != harness_config::values::Fabric::Auto),
             ("branch", !spec.branch.is_empty()),
+            ("mark-values", spec.mark_values),
             ("keep-data", spec.keep_data),
             ("compose", spec.compose.is_some()),
         ];

@@ -62,7 +62,7 @@ impl Backend for Simulator {
     }
 
     fn flags(&self) -> &'static [&'static str] {
-        &["link-delay", "sync-delay", "branch"]
+        &["link-delay", "sync-delay", "branch", "mark-values"]
     }
 
     fn is_simulated(&self) -> bool {

@@ -5,6 +5,7 @@ use super::crash_states::{self, NodeDriver};
 use crate::verdict::records::Doubt;
 use checkers_core::history::jsonl::Writer;
 use checkers_core::reason::Reason;
+use checkers_core::value_path::trace::Trace;
 use checkers_core::verdict::Verdict;
 use harness_case::TestCase;
 use harness_config::exit::Failure;
@@ -43,6 +44,9 @@ pub(crate) fn configure(
     let mut options = DiskOptions::default();
     options.model = case.spec.disk_model.unwrap_or_default();
     options.records = case.spec.crash_states.is_some();
+    options.traces_markers = case.spec.mark_values;
+    // A run with faults keeps its timing, so that a finding reproduces.
+    let counts_syncs = options.traces_markers && case.plan.is_empty() && faults == 0;
     for node in (0..environment.nodes()).map(NodeId) {
         options.image_prefix = image_path(run, &node.to_string()).map(Into::into);
         let disks = environment.ask_disks(node, DiskRequest::Configure(options.clone()));
@@ -57,7 +61,7 @@ pub(crate) fn configure(
                 "--crash-states is not supported for {node}: {why}"
             )));
         }
-        if options.records && !case.is_simulated() {
+        if (options.records || counts_syncs && !disks.is_empty()) && !case.is_simulated() {
             let slow = Disk { sync_delay_us: RECORDED_SYNC_US, ..Disk::default() };
             environment.set_disk(node, &slow).map_err(|error| Failure::SetUp(error.to_string()))?;
         }
@@ -118,11 +122,13 @@ fn power_failures(environment: &mut dyn Environment) -> Vec<(NodeId, PowerFailur
     all
 }
 
-/// Checks the crash states of a run with `--crash-states`. A history that fails replaces the run's.
+/// Checks the crash states of a run with `--crash-states`. A history that fails replaces the run's,
+/// and so does its trace of markers.
 pub(crate) fn check_crash_states(
     case: &TestCase,
     run: Option<&RunDir>,
     recorded: &mut Recorded,
+    trace: &mut Option<Trace>,
     driver: &mut dyn NodeDriver,
     stop: &dyn Fn() -> bool,
     progress: &mut Progress,
@@ -131,6 +137,9 @@ pub(crate) fn check_crash_states(
     let found = crash_states::explore(case, &recorded.history, driver, run, stop, progress)?;
     recorded.interrupted |= stop();
     let has_failed = found.history.map(|history| recorded.history = history).is_some();
+    if has_failed {
+        *trace = found.trace;
+    }
     let Some(run) = run else { return Ok(()) };
     let mut explanation = Vec::new();
     if has_failed {

@@ -111,6 +111,7 @@ pub struct Programs {
     pub(crate) history_length: usize,
     /// Whether the run has reached [`Inspection::until_ns`].
     pub(crate) has_halted: bool,
+    pub(crate) markers: Option<checkers_core::value_path::trace::Trace>,
 }
 
 impl Programs {
@@ -162,6 +163,9 @@ fn simulate(
         disks::configure(case, inspection.run, &mut world)?;
     } else if case.watches_events() {
         world.watch_events();
+    }
+    if args.mark_values {
+        world.trace_packets();
     }
     if case.roster().counts_calls {
         case.roster().observe_calls(&mut world);
@@ -232,15 +236,24 @@ fn simulate(
     if let (Some(wanted), Some(hub)) = (inspection.events, world.events()) {
         wanted.get_or_init(|| hub);
     }
+    let mut markers = crate::value_paths::collect_trace(case, &mut world, start_ns, u64::MAX);
     if final_reads && args.crash_states.is_some() {
         let (mut node, recorded) =
             (SimulatedNodes { world: &mut world, start_ns }, &mut simulated.recorded);
-        disks::check_crash_states(case, inspection.run, recorded, &mut node, stop, progress)?;
+        disks::check_crash_states(
+            case,
+            inspection.run,
+            recorded,
+            &mut markers,
+            &mut node,
+            stop,
+            progress,
+        )?;
     }
     simulated.trace = world.take_trace().map(|trace| since_start(trace, start_ns));
     let Some(output) = world.take_program_output() else { return Ok((simulated, None)) };
     let history_length = simulated.recorded.history.len();
-    let programs = Programs { output, start_ns, history_length, has_halted };
+    let programs = Programs { output, start_ns, history_length, has_halted, markers };
     let mut failure = programs.output.failure.clone();
     if let Some(last_look) = inspection.last_look {
         inspection

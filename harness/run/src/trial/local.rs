@@ -13,12 +13,14 @@ use crate::runner::scheduler::Scheduler;
 use crate::runner::session::Session;
 use crate::runner::{RealRun, Recorded, disks};
 use crate::test_data::FIRST_KEY;
+use crate::value_paths::collect_trace;
 use crate::verdict::log_search::LogSearch;
 use crate::verdict::report_page::StoredContext;
 use crate::verdict::watch::Watch;
 use crate::{code_coverage, greeting};
 use checkers_core::history::notes::Note;
 use checkers_core::reason::Reason;
+use checkers_core::value_path::trace::Trace;
 use harness_case::TestCase;
 use harness_case::backends::Site;
 use harness_case::backends::guard::Guard;
@@ -34,14 +36,14 @@ use std::time::Duration;
 use targets_core::environment::Environment;
 use targets_core::remote_client::ClientOptions;
 use targets_core::system::ClientSeat;
-use targets_linux::cluster::{ClientsNetwork, Deployment};
+use targets_linux::cluster::{ClientsNetwork, Deployment, recording_time_ns};
 
 /// How long an undone fault may take to be seen undone, and a node to serve again. On an idle
 /// machine both take milliseconds; on a busy one a shorter wait would call what is healed broken.
 const HEALED_WITHIN: Duration = Duration::from_secs(20);
 
 /// Brings the cluster up, carries the run out, and takes the cluster down again. Also gives the
-/// warnings that the history does not show.
+/// warnings that the history does not show, and the trace of markers. The data stays.
 pub(super) fn take_place(
     case: &TestCase,
     run: &RunDir,
@@ -50,27 +52,27 @@ pub(super) fn take_place(
     tag: &str,
     of_setup: &reports::Warnings,
     interrupts: &Interrupts,
-) -> Result<(Recorded, reports::Warnings), Failure> {
+) -> Result<(Recorded, reports::Warnings, Option<Trace>), Failure> {
     let starting = Activity::begin(case.spec.progress, "starting the cluster");
     let guard = site.guard.as_deref();
     let history = super::create_history(run)?;
     let ledger = Ledger::open(&run.file("faults.jsonl"))
         .map_err(|error| Failure::SetUp(error.to_string()))?;
     let scenarios = case.scenarios();
+    let watches_files =
+        case.spec.events || case.spec.mark_values || case.spec.crash_states.is_some();
     let needs = |need: Need| {
         case.plan.iter().any(|planned| planned.does.needs().contains(&need))
             || scenarios.iter().any(|scenario| scenario.needs(need))
             // A command may ask for any step.
-|| case.is_exec()
-|| need == Need::Disk && (case.spec.events || case.spec.crash_states.is_some())
+            || case.is_exec()
+            || need == Need::Disk && watches_files
     };
     let interrupted = || interrupts.interrupted();
     let assertions = super::assertions::start(case, run)?;
     let search = LogSearch::start(run.file("nodes"), case.spec.nodes, &case.checks());
     let started = cluster::start_with(case, run, deployment, tag, &needs, &interrupted);
-    // Configuration files may hold secrets.
-    let (Cluster { mut environment, addresses, network, news }, steps) =
-        started.inspect_err(|_| cluster::remove_data(case, run))?;
+    let (Cluster { mut environment, addresses, network, news }, steps) = started?;
     let children = cluster::watch_children(case, &mut environment)?;
     let events = environment.events();
     let why_not_traced = events.as_ref().and_then(|_| environment.check_code(None).err());
@@ -180,7 +182,10 @@ pub(super) fn take_place(
     }
     let stored = environment.as_mut().map(|it| disks::store_power_failures(case, run, it));
     warnings.warn(Reason::Other, stored.and_then(Result::err).map(|failure| failure.to_string()));
+    let mut trace = None;
     let recorded = recorded.and_then(|(mut recorded, clock)| {
+        let origin_ns = recording_time_ns(clock.origin());
+        trace = environment.as_mut().and_then(|it| collect_trace(case, it, origin_ns, u64::MAX));
         if let (Some(environment), Some(_), true) =
             (&mut environment, case.spec.crash_states, recorded.final_reads)
         {
@@ -201,6 +206,7 @@ pub(super) fn take_place(
                     case,
                     Some(run),
                     &mut recorded,
+                    &mut trace,
                     &mut node,
                     &interrupted,
                     progress,
@@ -215,15 +221,9 @@ pub(super) fn take_place(
     // A run that watches no events has the file only if its repetitions must take turns.
     let written = if events.is_some() || seen.is_exclusive { seen.write(run) } else { Ok(()) };
     warnings.warn(Reason::Other, written.err().map(|failure| failure.to_string()));
-    let mut recorded = match recorded {
-        Ok(recorded) => recorded,
-        Err(failure) => {
-            drop(environment);
-            cluster::remove_data(case, run);
-            return Err(failure);
-        }
-    };
+    let mut recorded = recorded?;
     super::assertions::record(assertions, run, &mut recorded);
+    environment.iter_mut().for_each(|it| super::kept_data::export(case, run, it));
     drop(environment);
     code_coverage::report(run, &mut warnings);
     late_notes::append_from_logs(search, &children, run, &mut recorded);
@@ -242,8 +242,8 @@ pub(super) fn take_place(
     late_notes::complete_evidence(case, run, &mut recorded);
     let left = ledger::replay(&run.file("faults.jsonl"), Mode::Check);
     recorded.healed &= left.is_ok_and(|replay| !replay.leaves_faults());
-    cluster::remove_data(case, run);
-    Ok((recorded, warnings))
+    cluster::remove_configuration(case, run);
+    Ok((recorded, warnings, trace))
 }
 
 /// Does this on a thread of its own, which lives in the clients' network namespace.

@@ -13,8 +13,10 @@
 
 mod assertions;
 pub mod events;
+mod kept_data;
 mod late_notes;
 mod local;
+mod markers;
 pub mod programs;
 pub mod simulated;
 mod summary;
@@ -176,7 +178,8 @@ impl Trial<'_> {
         }
         let guard = self.site.guard.as_deref();
         let mut programs = None;
-        let (mut recorded, of_cluster) = match &self.site.nodes {
+        let data = kept_data::PendingData { case, run, is_kept: false };
+        let (mut recorded, of_cluster, markers) = match &self.site.nodes {
             Nodes::Real { deployment, tag } => {
                 let inspecting = Activity::begin(case.spec.progress, "inspecting the cluster");
                 guard.iter().try_for_each(|guard| guard.begin(run))?;
@@ -205,7 +208,11 @@ impl Trial<'_> {
                     seen.write(run)?;
                 }
                 programs = left;
-                (simulated.recorded, Warnings::default())
+                (
+                    simulated.recorded,
+                    Warnings::default(),
+                    programs.as_mut().and_then(|it| it.markers.take()),
+                )
             }
         };
         note_what_was_recorded(&mut record, &recorded);
@@ -225,6 +232,8 @@ impl Trial<'_> {
         )?;
         let mut later = warnings::of_history(self.case, &recorded, coverage);
         later.append(of_cluster);
+        later.append(markers::analyze(case, run, &recorded.history, &judged, markers.as_ref()));
+        later.note(Reason::KeptData, data.conclude(&judged.verdict));
         if case.system.configuration.is_some_and(|it| it.description.client.has_login()) {
             let masked = harness_store::log_excerpts::mask_stored_credentials(run);
             later.warn(Reason::CleanupFailed, masked.err().map(|failure| failure.to_string()));
@@ -484,7 +493,12 @@ fn conclude(
     let Stored { ending, report, mut failures } =
         store(run, record, recorded, judged, trace, failure.is_some());
     failures.extend(warnings::write(run, warnings).err());
-    let mut next = vec![("report", report.clone()), ("check", record.facts.check_command.clone())];
+    let paths = crate::value_paths::read(run);
+    let mut next = Vec::from_iter(
+        paths.paths.iter().map(|it| ("path", screen::harmless_sentence(&it.sentence))).take(1),
+    );
+    next.extend(paths.describe_syncs().map(|it| ("writes", it)));
+    next.extend([("report", report.clone()), ("check", record.facts.check_command.clone())]);
     if let Some(Violation { index, .. }) = &recorded.violation {
         next.push(("stopped", format!("at the first violation (event {index})")));
     }
@@ -509,7 +523,7 @@ fn conclude(
             serde_json::json!(warnings)["codes"].as_array().cloned().unwrap_or_default().into();
         harness_config::terminal::output::say_json(&document);
     } else if ending == Ending::Valid && failures.is_empty() && !preferences::is_verbose() {
-        say(&summary::of_valid_run(judged, &recorded.history, &report));
+        say(&summary::of_valid_run(judged, &recorded.history, paths.describe_syncs(), &report));
     } else {
         say(&screen::closing_of_run(verdict, judgements, stats, &recorded.history, &next));
     }

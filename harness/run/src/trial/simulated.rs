@@ -47,6 +47,8 @@ pub(super) fn take_place(
         let halt = halt.filter(|_| programs.output.failure.is_none());
         if halt.is_some() {
             programs::store_files(run, world)?;
+        } else if programs.output.failure.is_none() {
+            super::kept_data::export(case, run, world);
         }
         halt.filter(|_| programs.has_halted)
             .and_then(|it| it.debugged)
@@ -182,11 +184,20 @@ pub fn keep_until(
     let nodes = case.spec.nodes;
     let mut progress = Progress::new(terminal::Progress::None);
     let (mut simulated, programs) = take_place(case, &run, halt, None, &stop, &mut progress)?;
-    let has_halted = programs.is_some_and(|it| it.has_halted);
+    let has_halted = programs.as_ref().is_some_and(|it| it.has_halted);
     note_what_was_recorded(&mut record, &simulated.recorded);
     let spend = Spend::time(case.spec.check_budget);
     let (sentence, _) =
         judge::judge_recorded(Some(case), &record, &simulated.recorded.history, spend, &impatient)?;
+    let markers = programs.and_then(|it| it.markers);
+    let notes = super::markers::analyze(
+        case,
+        &run,
+        &simulated.recorded.history,
+        &sentence,
+        markers.as_ref(),
+    );
+    super::add_warnings(&mut record.facts, &notes, site);
     if traced {
         let trace_ns = Some(window(&sentence, &simulated.recorded.history));
         let until_ns = halt.map(|it| it.at.as_nanos() as u64);

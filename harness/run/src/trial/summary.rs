@@ -33,10 +33,16 @@ pub(super) fn without_scheduling_notes(all: &Warnings) -> Warnings {
     kept
 }
 
-pub(super) fn of_valid_run(judged: &HistoryVerdict, history: &History, report: &str) -> String {
+pub(super) fn of_valid_run(
+    judged: &HistoryVerdict,
+    history: &History,
+    syncs: Option<String>,
+    report: &str,
+) -> String {
     let HistoryVerdict { verdict, judgements, stats } = judged;
     let mut rows = Vec::from_iter(operations(stats).map(|text| ("tested", text)));
     rows.push(("injected", effective_faults(history)));
+    rows.extend(syncs.map(|it| ("writes", it)));
     rows.extend(check_rows(judgements));
     let lines = String::from_iter(rows.iter().map(|(name, text)| format!("{name:>9}  {text}\n")));
     format!("{lines}\n{}\n\n   report  {report}", screen::headline(verdict, judgements))

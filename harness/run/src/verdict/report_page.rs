@@ -99,6 +99,7 @@ impl Page<'_> {
         context.explanation = std::fs::read(self.run.file(EXPLANATION_FILE))
             .ok()
             .and_then(|it| serde_json::from_slice(&it).ok());
+        context.value_paths = crate::value_paths::read(self.run);
         let stored = StoredContext::read(self.run);
         context.first_key = stored.as_ref().map_or(0, |stored| stored.first_key);
         let origin_us = stored.map(|stored| stored.origin_unix_us);

@@ -42,6 +42,12 @@ pub struct Finding {
     /// The runs of cases that are counted with it, and may still be a different bug.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub similar_runs: Vec<String>,
+    /// A repetition with `--mark-values`, unless that is `run` itself.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub marked_run: Option<String>,
+    /// What became of the missing write in that repetition.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub value_path: Option<String>,
     /// The name of the entry of `--known` that explains it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub known: Option<String>,
@@ -173,7 +179,7 @@ impl Finding {
     }
 
     pub(crate) fn runs(&self) -> impl Iterator<Item = &String> {
-        self.run.iter().chain(&self.similar_runs)
+        self.run.iter().chain(&self.similar_runs).chain(&self.marked_run)
     }
 
     /// The directory of its run. That of a bundled simulation is in the hunt's store.

@@ -14,6 +14,7 @@ use harness_config::exit::Ending;
 use harness_config::terminal::screen::harmless_sentence;
 use harness_store::RunDir;
 use std::collections::BTreeSet;
+use std::sync::mpsc;
 use std::thread::ScopedJoinHandle;
 use std::time::Instant;
 
@@ -189,7 +190,7 @@ impl Search<'_> {
     }
 
     /// Changes a finding, joins it with its duplicates, and removes the files that are left over.
-    fn update(&self, number: usize, change: impl FnOnce(&mut Finding)) {
+    pub(super) fn update(&self, number: usize, change: impl FnOnce(&mut Finding)) {
         let (mut journal, directory) = (self.journal(), &self.runner.directory);
         let Some(finding) = journal.findings.iter_mut().find(|it| it.number == number) else {
             return;
@@ -227,8 +228,28 @@ impl Search<'_> {
 
     /// Says whether more time would not remove any further fault.
     fn shrink(&self, number: usize, original: Observation) -> Option<bool> {
+        let (sender, recipes) = mpsc::channel();
+        let symptom = original.violation.clone()?.0;
+        let can_mark =
+            original.case.target.system.is_a_program() && !original.events.is_existing_service;
+        std::thread::scope(|scope| {
+            if can_mark {
+                scope.spawn(move || self.repeat_with_markers(number, &symptom, &recipes));
+            }
+            self.run_shrinker(number, original, sender)
+        })
+    }
+
+    /// Each better scenario is also sent to `recipes`.
+    fn run_shrinker(
+        &self,
+        number: usize,
+        original: Observation,
+        recipes: mpsc::Sender<(Recipe, Rate)>,
+    ) -> Option<bool> {
         let directory = &self.runner.directory;
-        let mut improved = |recipe: &_, observed: Option<&mut _>, rate| {
+        let mut improved = move |recipe: &Recipe, observed: Option<&mut _>, rate| {
+            let _ = recipes.send((recipe.clone(), rate));
             self.update(number, |it| _ = it.improve(recipe, observed, rate, directory));
         };
         let add_if_unseen = |observed: &mut Observation, symptom: &Symptom| {

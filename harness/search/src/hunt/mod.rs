@@ -5,6 +5,7 @@
 
 mod calibration;
 mod findings;
+mod marking;
 mod recheck;
 
 use super::strategies::explore::Exploration;

@@ -70,6 +70,8 @@ pub fn merge(inputs: &[PathBuf], out: &Path, known: Option<&Path>) -> Result<Jou
         };
         finding.run =
             finding.run.as_ref().and_then(|run| relocate(run, finding.run_path(&directory)?));
+        finding.marked_run =
+            finding.marked_run.take().and_then(|run| relocate(&run, directory.join(&run)));
         finding.similar_runs = finding
             .similar_runs
             .iter()

@@ -51,7 +51,12 @@ impl Journal {
         let known = page.known.iter().flat_map(|it| &it.1);
         let examples = page.reasons.iter().flat_map(|it| &it.report);
         similar.chain(known).chain(examples).for_each(|report| link(report, None));
-        page.findings.iter().for_each(|row| link(&row.report, Some(row)));
+        for row in &page.findings {
+            row.marked_report
+                .iter()
+                .chain([&row.report])
+                .for_each(|report| link(report, Some(row)));
+        }
     }
 
     /// What a suite shows of the hunt in this directory. Links are relative to the directory.

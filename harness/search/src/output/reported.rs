@@ -218,10 +218,15 @@ impl Reported {
         );
         lines
             .extend(finding.damage.iter().map(|why| format!("error   {}", harmless_sentence(why))));
+        lines.extend(
+            finding.value_path.iter().map(|it| format!("path    {}", harmless_sentence(it))),
+        );
         let run = finding.run_path(directory);
         lines.extend(
             run.iter().map(|run| format!("report  {}", shell::path(&run.join("report.html")))),
         );
+        let marked = finding.marked_run.iter().map(|run| directory.join(run).join("report.html"));
+        lines.extend(marked.map(|report| format!("marked  {}", shell::path(&report))));
         let similar = finding.similar_runs.iter().take(SHOWN_LINES_MAX);
         lines.extend(similar.map(|run| format!("similar {}", shell::path(&directory.join(run)))));
         // One run of anything else usually passes.
@@ -250,6 +255,8 @@ impl Reported {
             run.map(|run| run.join("report.html")).unwrap_or_default().display().to_string();
         row.similar_reports =
             finding.similar_runs.iter().map(|run| format!("{run}/report.html")).collect();
+        row.marked_report = finding.marked_run.as_ref().map(|run| format!("{run}/report.html"));
+        row.value_path = finding.value_path.as_deref().map(harmless_sentence);
         row.steps = finding.steps_in_words();
         (row.check, row.sentence, row.crash_states) =
             (finding.symptom.check, finding.sentence, finding.crash_states);

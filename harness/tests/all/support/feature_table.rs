@@ -6,7 +6,7 @@ const OWN_SYSTEM: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../suites/crashes
 const USAGE_ERROR: i32 = 64;
 
 /// Each feature, with a flag that needs it.
-const FEATURES: [(&str, &str, &str); 11] = [
+const FEATURES: [(&str, &str, &str); 12] = [
     ("power failures", "--faults", "power"),
     ("file damage", "--scenario", "flip-bit n1"),
     ("faults at file events", "--scenario", "before fsync *: kill"),
@@ -16,6 +16,7 @@ const FEATURES: [(&str, &str, &str); 11] = [
     ("thread stalls", "--faults", "stall-threads"),
     ("CPU limits", "--faults", "slow-cpu"),
     ("large values", "--value-size", "4096"),
+    ("marked values", "--set", "mark-values=on"),
     ("link latency", "--link-delay", "1ms..2ms"),
     ("branches and exact replay", "--branch", "1s:7"),
 ];

@@ -73,9 +73,8 @@ impl Encoding {
         Self { sizes: sizes.or(of_file.sizes), ..of_file }
     }
 
-    /// Refuses `--value-size` for clients that cannot pad their values.
-    pub fn check_padding(
-        client: &ClientConfig,
+    /// Refuses clients whose values cannot be longer than the workload's.
+    pub fn check_longer_values(
         interface: Interface,
         driver: &dyn ClientDriver,
     ) -> Result<(), ConfigError> {
@@ -87,6 +86,16 @@ impl Encoding {
         if !has_values(interface) {
             return Err("only the values of kv, set, queue and log can be padded".into());
         }
+        Ok(())
+    }
+
+    /// Refuses `--value-size` for clients that cannot pad their values.
+    pub fn check_padding(
+        client: &ClientConfig,
+        interface: Interface,
+        driver: &dyn ClientDriver,
+    ) -> Result<(), ConfigError> {
+        Self::check_longer_values(interface, driver)?;
         // These have keys where the others have values, and the list of a batch quotes its own.
         let mut requests = client.requests().filter(|(f, _)| ![SCAN, BATCH].contains(f));
         match requests.find(|(_, it)| it.body.as_deref().is_some_and(has_json_number)) {

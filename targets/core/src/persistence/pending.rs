@@ -67,6 +67,14 @@ impl Pending {
         self.weight
     }
 
+    pub(crate) fn has(&self, mark: Mark) -> bool {
+        self.entries.contains_key(&mark)
+    }
+
+    pub(crate) fn last_update_of(&self, cell: &Cell) -> Option<Mark> {
+        self.last_of_cell.get(cell).copied()
+    }
+
     pub fn has_dropped_pages(&self) -> bool {
         self.entries.values().any(|entry| entry.is_dropped)
     }

@@ -215,6 +215,10 @@ pub struct Rewrite {
     /// Files that no image will have again.
     #[doc(hidden)]
     pub discarded: Vec<Inode>,
+    /// The level of the image's recording, and the time of its power failure.
+    #[doc(hidden)]
+    #[serde(default)]
+    pub instant: (usize, u64),
 }
 
 /// Moves a disk between crash states. Level 0 is the recording of a run, and each further level is
@@ -271,6 +275,10 @@ impl Rewinder {
             recording.undo(state.point).chain(space.rollback(&fates)).filter(is_visible),
         );
         let changes = Change::compose(changes.into_iter().chain(applied.iter().cloned()));
-        (Rewrite { changes, discarded }, space.report(&fates), recording.event_at(state.point))
+        (
+            Rewrite { changes, discarded, instant: (level, state.until_ns) },
+            space.report(&fates),
+            recording.event_at(state.point),
+        )
     }
 }

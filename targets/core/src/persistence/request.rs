@@ -1,6 +1,7 @@
 //! What the disk of a node can be asked, wherever it is.
 
 use super::{CrashReport, DiskModel, Recording, Rewrite};
+use checkers_core::value_path::trace::Trace;
 use serde::{Deserialize, Serialize};
 use std::ffi::OsString;
 
@@ -14,6 +15,10 @@ pub struct DiskOptions {
     pub records: bool,
     /// After its nth power failure, the data is copied to this absolute path followed by `-n`.
     pub image_prefix: Option<OsString>,
+    /// Whether it records its operations, with the markers of values.
+    #[doc(hidden)]
+    #[serde(default)]
+    pub traces_markers: bool,
 }
 
 /// An order for a disk.
@@ -32,6 +37,12 @@ pub enum DiskRequest {
     Export(OsString),
     /// Makes everything durable that a running node has written so far.
     Sync,
+    /// Answered with [`DiskReply::MarkerTrace`].
+    #[doc(hidden)]
+    ReadMarkerTrace,
+    /// Copies the data to this absolute path, unless that exists or they take more bytes than this.
+    #[doc(hidden)]
+    ExportIfSmall(OsString, u64),
 }
 
 /// What a disk answers.
@@ -43,6 +54,8 @@ pub enum DiskReply {
     Done,
     PowerFailures(PowerFailures),
     Recording(Box<Recording>),
+    #[doc(hidden)]
+    MarkerTrace(Trace),
 }
 
 /// The power failures of a disk. Losing the pages of a failed sync counts as one.

@@ -721,6 +721,17 @@ impl Environment for RealCluster {
         seen
     }
 
+    fn trace_packets(&mut self) {
+        // This starts the clock of the trace before that of the run.
+        recording_time_ns(std::time::Instant::now());
+        // Without a switch, a path has only files.
+        let _ = self.network.switch().map(crate::switch::Switch::trace_markers);
+    }
+
+    fn packet_trace(&self) -> Option<checkers_core::value_path::trace::Trace> {
+        self.network.switch().ok()?.marker_trace()
+    }
+
     fn ask_disks(
         &mut self,
         node: NodeId,
@@ -732,11 +743,13 @@ impl Environment for RealCluster {
         let replies =
             self.node(node)?.node_disks().into_iter().enumerate().map(|(position, disk)| {
                 let mut request = request.clone();
-                if let (DiskRequest::Configure(options), 1..) = (&mut request, position) {
-                    options
-                        .image_prefix
-                        .iter_mut()
-                        .for_each(|it| it.push(format!("-volume{}", position + 1)));
+                let path = match &mut request {
+                    DiskRequest::Configure(options) => options.image_prefix.as_mut(),
+                    DiskRequest::ExportIfSmall(path, _) => Some(path),
+                    _ => None,
+                };
+                if let (Some(path), 1..) = (path, position) {
+                    path.push(format!("-volume{}", position + 1));
                 }
                 disk.answer(request)
             });

@@ -4,9 +4,11 @@
 //! takes back what does not survive.
 
 mod contents;
+mod markers;
 mod names;
 
 use super::tree::{Tree, copy_directory, handle_path};
+use checkers_core::value_path::trace::Loss;
 use contents::Mapping;
 use std::collections::{BTreeMap, VecDeque};
 use std::fs;
@@ -15,6 +17,7 @@ use std::ops::Range;
 use std::os::fd::AsFd;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use targets_core::markers::FileMarkers;
 use targets_core::persistence::{
     DiskOptions, DiskReply, DiskRequest, Inode, Kind, Mark, Operation, Pending, PowerFailures,
     Recording, StateSpace, Survivors, SyncScope, Update,
@@ -54,6 +57,9 @@ pub struct DiskLog {
     mappings: BTreeMap<Inode, Mapping>,
     pub(super) recent_writes: VecDeque<Arc<Update>>,
     failures: PowerFailures,
+    markers: Option<FileMarkers>,
+    /// Since when a fault may have changed the files beneath the disk.
+    unscanned_since_ns: Option<u64>,
     /// The paths of files that were used since a name last changed. The kernel is slow to tell.
     paths: BTreeMap<Inode, Arc<str>>,
     /// The time that the recording gives to the next operations.
@@ -76,6 +82,8 @@ impl DiskLog {
             mappings,
             recent_writes,
             failures,
+            markers: None,
+            unscanned_since_ns: None,
             paths: BTreeMap::new(),
             now_ns: 0,
         })
@@ -84,6 +92,7 @@ impl DiskLog {
     pub fn answer(&mut self, request: DiskRequest) -> io::Result<DiskReply> {
         match request {
             DiskRequest::Configure(options) => {
+                self.markers = options.traces_markers.then(FileMarkers::default);
                 self.options = options;
                 self.restart_log(false);
             }
@@ -101,6 +110,20 @@ impl DiskLog {
                 self.tree.apply(&rewrite.changes)?;
                 rewrite.discarded.into_iter().for_each(|inode| self.tree.discard(inode));
                 self.tree.exempt_attic();
+                self.rewind_markers(rewrite.instant);
+            }
+            DiskRequest::ReadMarkerTrace => {
+                self.scan_markers_after_fault();
+                let trace = self.markers.as_ref().map(|it| it.trace.clone());
+                return Ok(DiskReply::MarkerTrace(trace.unwrap_or_default()));
+            }
+            DiskRequest::ExportIfSmall(path, bytes_max) => {
+                // The run says which data is missing.
+                if !Path::new(&path).exists()
+                    && copy_directory(&self.data, path.as_ref(), bytes_max).is_err()
+                {
+                    let _ = fs::remove_dir_all(path);
+                }
             }
             DiskRequest::Sync => {
                 let began = self.begin_sync(&SyncScope::Disk)?;
@@ -156,10 +179,12 @@ impl DiskLog {
     /// Before a node starts: forgets the pages that a failed sync has dropped, and says whether
     /// there were any. If they stayed cached, not even a node that stops at once would be safe.
     pub fn evict_dropped_pages(&mut self) -> io::Result<bool> {
+        self.scan_markers_after_fault();
         Ok(self.pending.has_dropped_pages() && self.lose(None).map(|()| true)?)
     }
 
     fn lose(&mut self, survivors: Option<&Survivors>) -> io::Result<()> {
+        self.scan_markers_after_fault();
         let space = StateSpace::new(&self.pending);
         let (fates, known) =
             survivors.map_or_else(|| (space.without_dropped_pages(), None), |it| space.select(it));
@@ -170,7 +195,9 @@ impl DiskLog {
         reports.push((number, space.report(&fates)));
         reports.drain(..reports.len().saturating_sub(REPORTS_MAX));
         let applied = self.tree.apply(&space.rollback(&fates));
-        self.write_back();
+        self.restart_log(true);
+        self.tree.empty_attic();
+        self.scan_markers(self.now_ns, survivors.map_or(Loss::FailedSync, |_| Loss::Power));
         if let Some(mut image) = self.options.image_prefix.clone() {
             image.push(format!("-{number}"));
             // A finding says if its image is missing.
@@ -181,6 +208,7 @@ impl DiskLog {
 
     /// Makes everything durable while the node is dead.
     pub fn write_back(&mut self) {
+        self.unscanned_since_ns.get_or_insert(self.now_ns);
         self.restart_log(true);
         self.tree.empty_attic();
     }
@@ -236,6 +264,9 @@ impl DiskLog {
 
     fn log(&mut self, operation: Operation) {
         let removed = self.pending.apply(&operation);
+        if let Some(markers) = &mut self.markers {
+            markers.apply(self.now_ns, &operation, &self.pending);
+        }
         match &mut self.recording {
             Some(recording) => {
                 recording.push(self.now_ns, operation);

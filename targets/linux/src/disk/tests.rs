@@ -1,5 +1,7 @@
 //! What a power failure leaves of real files, without a file system in between.
 
+mod markers;
+
 use super::Damaged;
 use super::log::DiskLog;
 use super::tree::open_handle;

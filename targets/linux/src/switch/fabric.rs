@@ -183,8 +183,8 @@ impl Fabric {
         self.under_way.peek().map(|Reverse(flight)| flight.at_ns)
     }
 
-    /// Takes out the next packet that is due, with the position that it goes to.
-    pub(super) fn take_due(&mut self, now_ns: u64) -> Option<(usize, Box<[u8]>)> {
+    /// Takes out the next packet that is due, with the positions that it goes to and comes from.
+    pub(super) fn take_due(&mut self, now_ns: u64) -> Option<(usize, Box<[u8]>, usize)> {
         while self.next_due_ns().is_some_and(|at_ns| at_ns <= now_ns) {
             let Reverse(flight) = self.under_way.pop()?;
             let line = &mut self.lines[flight.line];
@@ -202,7 +202,7 @@ impl Fabric {
                 continue;
             }
             count(&counters.passed);
-            return Some((flight.line % self.ports, flight.packet));
+            return Some((flight.line % self.ports, flight.packet, flight.line / self.ports));
         }
         None
     }

@@ -48,7 +48,7 @@ impl Script {
         let end_ns = self.now_ns;
         let mut output = String::new();
         while let Some(due_ns) = self.fabric.next_due_ns().filter(|due_ns| *due_ns <= end_ns) {
-            while let Some((to, packet)) = self.fabric.take_due(due_ns) {
+            while let Some((to, packet, _)) = self.fabric.take_due(due_ns) {
                 let payload = String::from_utf8_lossy(&packet[HEADERS_BYTES..]).into_owned();
                 let ms = due_ns / 1_000_000;
                 writeln!(output, "{ms} ms: {payload} to {}", name(to)).expect("memory");

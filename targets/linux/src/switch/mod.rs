@@ -22,6 +22,7 @@ pub use wire::Directory;
 pub(crate) use wire::{Cables, Wire};
 
 use crate::sys::{self, BURST_MAX, Burst};
+use checkers_core::value_path::trace::Trace;
 use fabric::{Counters, Fabric, Offered};
 use nix::errno::Errno;
 use nix::poll::{PollFd, PollFlags, ppoll};
@@ -39,6 +40,7 @@ use targets_core::connections::{ConnectionFault, Decision, Hits, InterceptionSta
 use targets_core::environment::{EnvironmentError, LinkCounters};
 use targets_core::events::EventHub;
 use targets_core::links::{Endpoint, LinkMatrix};
+use targets_core::markers::{PacketMarkers, Passage};
 use targets_core::seed::Seed;
 use targets_core::traffic::TrafficWatch;
 
@@ -77,6 +79,8 @@ enum Order {
     Set(LinkMatrix),
     Learn(Directory),
     Watch(Arc<EventHub>),
+    TraceMarkers,
+    ReadTrace(Sender<Trace>),
 }
 
 struct Command {
@@ -113,6 +117,7 @@ impl Switch {
             commands: receiver,
             woken,
             traffic: None,
+            markers: None,
             matrix: LinkMatrix::clear(nodes),
             interceptor: Interceptor::default(),
             held: Vec::new(),
@@ -163,6 +168,16 @@ impl Switch {
         let _ = self.order(Order::Watch(hub));
     }
 
+    pub(crate) fn trace_markers(&self) -> Result<(), SwitchError> {
+        self.order(Order::TraceMarkers)
+    }
+
+    pub(crate) fn marker_trace(&self) -> Option<Trace> {
+        let (sender, trace) = channel();
+        self.order(Order::ReadTrace(sender)).ok()?;
+        trace.recv().ok()
+    }
+
     fn order(&self, order: Order) -> Result<(), SwitchError> {
         let (done, acknowledged) = sync_channel(1);
         let command = Command { order, done };
@@ -207,6 +222,7 @@ struct Rim {
     commands: Receiver<Command>,
     woken: UnixStream,
     traffic: Option<TrafficWatch>,
+    markers: Option<PacketMarkers>,
     matrix: LinkMatrix,
     interceptor: Interceptor,
     /// Packets of held replies, each with its fault and its link.
@@ -285,6 +301,14 @@ impl Rim {
                     let _ = state.send(self.interceptor.state(id));
                     Ok(())
                 }
+                Order::TraceMarkers => {
+                    self.markers = Some(PacketMarkers::default());
+                    self.set(&self.matrix.clone(), burst)
+                }
+                Order::ReadTrace(sender) => {
+                    self.markers.iter().for_each(|it| _ = sender.send(it.trace.clone()));
+                    Ok(())
+                }
                 Order::Learn(directory) => self.wire.learn(directory),
                 Order::Watch(hub) => {
                     self.traffic = Some(TrafficWatch::new(hub, self.fabric.ports() - 1));
@@ -300,6 +324,12 @@ impl Rim {
         // Taps carry only links that are not clear, and the interceptor needs its own too.
         let mut carried = matrix.clone();
         self.interceptor.links().for_each(|(from, to)| carried.link_mut(from, to).hold = true);
+        for from in matrix.endpoints().filter(|_| self.markers.is_some()) {
+            matrix
+                .endpoints()
+                .filter(|to| *to != from)
+                .for_each(|to| carried.link_mut(from, to).hold = true);
+        }
         if self.wire.prepare(&carried)? {
             for input in 0..self.wire.inputs().len() {
                 self.forward(input, burst);
@@ -329,10 +359,12 @@ impl Rim {
                 let length = packet.len().saturating_sub(start);
                 traffic.observe((from, to), now_ns, packet::opened_port(packet), length);
             }
+            self.trace(Passage::Entry, (from, to), packet);
             if !self.interceptor.is_idle() && self.intercepts((from, to), now_ns, packet) {
                 continue;
             }
             if self.fabric.offer(from, to, now_ns, packet) == Offered::AtOnce {
+                self.trace(Passage::Exit, (from, to), packet);
                 at_once.push((to, packet));
             }
         }
@@ -347,6 +379,15 @@ impl Rim {
                 *other != to
             });
             self.overflowed(sys::send_packets(self.wire.output(to), &packets[..count]));
+        }
+    }
+
+    fn trace(&mut self, passage: Passage, link: (usize, usize), packet: &[u8]) {
+        let Some(markers) = &mut self.markers else { return };
+        let time_ns = crate::disk::recording_time_ns(Instant::now());
+        match tcp::TcpPacket::parse(packet) {
+            Some(parsed) => markers.observe_segment(passage, link, time_ns, &parsed.segment),
+            None => markers.observe_datagram(passage, link, time_ns, packet),
         }
     }
 
@@ -379,6 +420,7 @@ impl Rim {
     /// Sends a packet over a link, with whatever faults that has.
     fn inject(&mut self, (from, to): (usize, usize), packet: &[u8]) {
         if self.fabric.offer(from, to, self.now_ns(), packet) == Offered::AtOnce {
+            self.trace(Passage::Exit, (from, to), packet);
             self.send(to, packet);
         }
     }
@@ -391,7 +433,8 @@ impl Rim {
 
     fn deliver_due(&mut self) {
         let now_ns = self.now_ns();
-        while let Some((to, packet)) = self.fabric.take_due(now_ns) {
+        while let Some((to, packet, from)) = self.fabric.take_due(now_ns) {
+            self.trace(Passage::Exit, (from, to), &packet);
             self.send(to, &packet);
         }
     }

@@ -114,6 +114,14 @@ impl Environment for ServerWorld {
         self.end(node, Action::PowerOff(survivors.clone()))
     }
 
+    fn trace_packets(&mut self) {
+        self.connections.markers.get_or_insert_default();
+    }
+
+    fn packet_trace(&self) -> Option<checkers_core::value_path::trace::Trace> {
+        self.connections.markers.as_ref().map(|it| it.trace.clone())
+    }
+
     fn ask_disks(
         &mut self,
         node: NodeId,

@@ -40,6 +40,7 @@ use std::time::{Duration, Instant};
 use targets_core::environment::{NodeEvent, NodeNews};
 use targets_core::events::EventHub;
 use targets_core::links::NodeId;
+use targets_core::markers::Passage;
 use targets_core::seed::Seed;
 use targets_core::sim::network::Network;
 use targets_core::sim::queue::{Due, Queue, What};
@@ -166,8 +167,9 @@ impl ServerWorld {
         match what {
             What::Arrival { flight } => {
                 let arrived = self.with_tcp(|tcp, moment| tcp.arrive(moment, flight, ticket));
-                let Some(((_, to), segments)) = arrived else { return };
+                let Some(((from, to), segments)) = arrived else { return };
                 for segment in segments {
+                    self.trace_markers(Passage::Exit, (from, to), &segment);
                     if let Content::Line(line) = &segment.content {
                         self.deliver_line(to, line);
                     } else {

@@ -100,7 +100,7 @@ impl Backend for Docker {
     }
 
     fn flags(&self) -> &'static [&'static str] {
-        &["compose", "keep-data"]
+        &["compose", "keep-data", "mark-values"]
     }
 
     fn is_implied_by(&self, spec: &CaseSpec) -> bool {

@@ -18,9 +18,11 @@ mod probes;
 
 pub(crate) use node::{NodeDriver, RealNodes, SimulatedNodes};
 
+use crate::value_paths::collect_trace;
 use branch::{Branch, Outcome};
 use checkers_core::history::History;
 use checkers_core::sorting::SharedSort;
+use checkers_core::value_path::trace::Trace;
 use harness_case::TestCase;
 use harness_config::checks::FIRST_START;
 use harness_config::exit::Failure;
@@ -58,6 +60,8 @@ pub(crate) struct Exploration {
     pub(crate) is_truncated: bool,
     /// The history of the branch that has failed.
     pub(crate) history: Option<History>,
+    /// Its markers, with `--mark-values`.
+    pub(crate) trace: Option<Trace>,
     /// Whether that branch begins before the first response.
     pub(crate) is_of_first_start: bool,
     /// Its power failures, each with when it came.
@@ -89,6 +93,7 @@ pub(crate) fn explore(
         stream,
         rewinders,
         can_rewind: true,
+        first_crash_ns: 0,
         tried_classes,
         result,
     };
@@ -106,6 +111,8 @@ struct Attempt<'a> {
     branch: Branch<'a>,
     outcome: Outcome,
     crash: (NodeId, String, CrashReport),
+    /// Only of a violation.
+    trace: Option<Trace>,
 }
 
 struct Explorer<'a> {
@@ -118,6 +125,8 @@ struct Explorer<'a> {
     rewinders: Vec<Rewinder>,
     /// A recovery that writes too much cannot be undone.
     can_rewind: bool,
+    /// When the current branch leaves the run. Later packets may be those of other branches.
+    first_crash_ns: u64,
     /// The classes of second crashes, with that of the first crash where it matters.
     tried_classes: BTreeSet<(u64, Option<u64>)>,
     result: Exploration,
@@ -260,6 +269,7 @@ impl<'a> Explorer<'a> {
             }
         }
         self.result.is_of_first_start = attempt.branch.is_before_service;
+        self.result.trace = attempt.trace;
         self.result.history = Some(attempt.branch.history().clone());
         self.result.crashes.push(attempt.crash);
         // The violation stands without its images.
@@ -282,6 +292,10 @@ impl<'a> Explorer<'a> {
         next_write: usize,
     ) -> Result<Attempt<'a>, EnvironmentError> {
         let (report, event) = self.rewind((node, level), state)?;
+        if level == 0 {
+            let end_ns = history.events().last().map_or(0, |it| it.time_ns);
+            self.first_crash_ns = state.until_ns.min(end_ns + self.driver.origin_ns());
+        }
         let until_ns = state.until_ns.saturating_sub(self.driver.origin_ns());
         let mut branch = Branch::new(self.probes, history, until_ns, next_write);
         let when = branch.note_power_failure((level as u32 + 1, node), event, &report.survivors);
@@ -300,7 +314,11 @@ impl<'a> Explorer<'a> {
             let _ = std::fs::remove_file(marker);
         }
         self.can_rewind = self.end_recording()?;
-        Ok(Attempt { branch, outcome, crash: (node, when, report) })
+        let (case, origin_ns) = (self.probes.case, self.driver.origin_ns());
+        let trace = (outcome == Outcome::Violated)
+            .then(|| collect_trace(case, self.driver.environment(), origin_ns, self.first_crash_ns))
+            .flatten();
+        Ok(Attempt { branch, outcome, crash: (node, when, report), trace })
     }
 
     /// Crashes during the recovery that has just ended, and after its writes.

@@ -2,6 +2,7 @@
 
 use super::super::tree::for_each_block;
 use super::{DiskLog, LOG_BYTES_MAX};
+use checkers_core::value_path::trace::Loss;
 use nix::errno::Errno;
 use nix::fcntl::{FallocateFlags, fallocate};
 use std::collections::BTreeMap;
@@ -130,6 +131,7 @@ impl DiskLog {
         self.truncate_recording();
         self.failures.has_reached_limit = true;
         perform()?;
+        self.scan_markers(self.now_ns, Loss::Truncated);
         self.mappings
             .remove(&inode)
             .map_or(Ok(()), |mapping| self.watch_mapping(inode, &mapping.file))

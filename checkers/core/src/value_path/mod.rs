@@ -1,0 +1,80 @@
+//! The path of a written value through the files and connections of a system.
+//!
+//! ```text
+//!   client --marked value--> switch and disks --Trace--> analysis --ValuePaths--> reports
+//! ```
+//!
+//! A path explains a violation, and never decides one.
+
+pub mod marker;
+pub mod trace;
+
+use serde::{Deserialize, Serialize};
+
+/// What a run with `--mark-values` has shown.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub struct ValuePaths {
+    /// At most one for each check that has failed.
+    pub paths: Vec<ValuePath>,
+    /// Element `n` counts the writes that `n` nodes had synced when they were acknowledged.
+    pub synced_when_acknowledged: Vec<u64>,
+    /// The other acknowledged writes, which were never seen in a file.
+    pub unseen_writes: u64,
+    /// The file operations and connections around the violations.
+    pub activity: Vec<Step>,
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct ValuePath {
+    pub checker: String,
+    /// The operation in words.
+    pub write: String,
+    pub sentence: String,
+    /// The node that has lost the write, or has answered without it.
+    pub node: Option<String>,
+    pub acknowledged_ns: u64,
+    pub steps: Vec<Step>,
+    pub omitted_steps: usize,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Step {
+    pub time_ns: u64,
+    /// Nothing for a fault or an operation without a single known node.
+    pub node: Option<String>,
+    pub kind: StepKind,
+    pub text: String,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum StepKind {
+    Message,
+    File,
+    Loss,
+    Fault,
+    Client,
+}
+
+impl ValuePaths {
+    pub fn path_of(&self, checker: &str) -> Option<&ValuePath> {
+        self.paths.iter().find(|it| it.checker == checker)
+    }
+
+    /// Nothing if no marked write was acknowledged.
+    pub fn describe_syncs(&self) -> Option<String> {
+        let writes = |count| format!("{count} write{}", if count == 1 { "" } else { "s" });
+        let counts = self.synced_when_acknowledged.iter().enumerate().filter(|it| *it.1 > 0);
+        let parts = Vec::from_iter(counts.map(|(nodes, &count)| match nodes {
+            0 => format!("{} on no node", writes(count)),
+            1 => format!("{} on 1 node", writes(count)),
+            _ => format!("{} on {nodes} nodes", writes(count)),
+        }));
+        let seen = (!parts.is_empty())
+            .then(|| format!("seen synced when acknowledged: {}", parts.join(", ")));
+        let unseen = (self.unseen_writes > 0)
+            .then(|| format!("never seen in a file: {}", writes(self.unseen_writes)));
+        seen.into_iter().chain(unseen).reduce(|seen, unseen| format!("{seen}; {unseen}"))
+    }
+}

@@ -1,0 +1,113 @@
+//! Follows the write of each counterexample through the trace of its run.
+//!
+//! A marker can be hidden, so nothing here says that a file or a node did not have a value, unless
+//! the run shows that it would have been seen.
+
+mod copies;
+mod sentence;
+mod steps;
+#[cfg(test)]
+mod tests;
+mod writes;
+
+use checkers_core::history::History;
+use checkers_core::value_path::marker::Marker;
+use checkers_core::value_path::trace::{Action, FileChange, Trace, TraceEvent};
+use checkers_core::value_path::{ValuePath, ValuePaths};
+use checkers_core::verdict::{Judgement, Verdict};
+use rustc_hash::{FxHashMap, FxHashSet};
+use writes::Write;
+
+/// As many as a report draws.
+const PATHS_MAX: usize = 6;
+
+/// A run with `--mark-values`.
+#[derive(Clone, Copy, Debug)]
+#[doc(hidden)]
+pub struct TracedRun<'a> {
+    pub history: &'a History,
+    pub trace: &'a Trace,
+    pub nodes: &'a [String],
+    /// The number that the history's key 0 has in the system. Nothing if no value was marked.
+    pub first_key: Option<i64>,
+}
+
+impl TracedRun<'_> {
+    /// The paths of these violations, and what the run says about all of its writes.
+    pub fn analyze(&self, judgements: &[Judgement]) -> ValuePaths {
+        let writes = writes::marked(self);
+        let (mut found, mut moments_ns) = (self.count_syncs(&writes), Vec::new());
+        let violations = judgements.iter().filter_map(|it| match &it.verdict {
+            Verdict::Invalid { evidence } => Some((&it.checker, evidence)),
+            _ => None,
+        });
+        for (checker, evidence) in violations.take(PATHS_MAX) {
+            let missed = writes::missed(self, &writes, evidence);
+            let Some(missed) = missed.filter(|it| self.is_traced_at(it.until_ns)) else {
+                moments_ns.extend(evidence.span_ns().map(|it| it.1));
+                continue;
+            };
+            let journey = copies::Journey::of(self, &missed);
+            let summary = sentence::summarize(self, &missed, &journey);
+            let (steps, omitted_steps) = steps::of_path(self, &missed, &journey, summary.moment_ns);
+            moments_ns.push(summary.moment_ns);
+            found.paths.push(ValuePath {
+                checker: checker.clone(),
+                write: missed.describe(),
+                sentence: summary.sentence,
+                node: summary.node.map(|it| self.name(it).to_owned()),
+                acknowledged_ns: missed.confirmed_ns,
+                steps,
+                omitted_steps,
+            });
+        }
+        found.activity = steps::around(self, &moments_ns);
+        found
+    }
+
+    fn is_traced_at(&self, time_ns: u64) -> bool {
+        self.trace.truncated_ns.is_none_or(|it| time_ns < it)
+    }
+
+    fn name(&self, node: usize) -> &str {
+        self.nodes.get(node).map_or("a client", String::as_str)
+    }
+
+    fn position(&self, name: &str) -> Option<usize> {
+        self.nodes.iter().position(|it| it == name)
+    }
+
+    /// The node that the history names for an event.
+    fn node_at(&self, index: usize) -> Option<usize> {
+        self.position(self.history.text(self.history.events()[index].node?))
+    }
+
+    fn is_from_client(&self, event: &TraceEvent) -> bool {
+        matches!(event.action, Action::Delivered { from } if from >= self.nodes.len())
+    }
+
+    /// A write that a later one has replaced in the meantime still counts as synced.
+    fn count_syncs(&self, writes: &FxHashMap<Marker, Write>) -> ValuePaths {
+        let mut synced_on = FxHashMap::<Marker, FxHashSet<usize>>::default();
+        for event in &self.trace.events {
+            let Action::File { change, .. } = &event.action else { continue };
+            for (marker, write) in event.markers.iter().filter_map(|it| writes.get_key_value(it)) {
+                let is_in_time = matches!(change, FileChange::Synced | FileChange::Survived)
+                    && Some(event.time_ns) <= write.acknowledged_ns;
+                synced_on.entry(*marker).or_default().extend(is_in_time.then_some(event.node));
+            }
+        }
+        let mut found = ValuePaths {
+            synced_when_acknowledged: vec![0; self.nodes.len() + 1],
+            ..ValuePaths::default()
+        };
+        for (marker, write) in writes {
+            match synced_on.get(marker) {
+                _ if !write.acknowledged_ns.is_some_and(|it| self.is_traced_at(it)) => {}
+                Some(nodes) => found.synced_when_acknowledged[nodes.len()] += 1,
+                None => found.unseen_writes += 1,
+            }
+        }
+        found
+    }
+}

@@ -1,0 +1,136 @@
+//! Scripts of events on three nodes, a millisecond apart.
+
+use super::TracedRun;
+use checkers_core::budget::Budget;
+use checkers_core::history::import::{self, Format, ImportOptions};
+use checkers_core::value_path::ValuePaths;
+use checkers_core::value_path::marker::Marker;
+use checkers_core::value_path::trace::{Action, FileChange, Loss, Trace, TraceEvent};
+use checkers_linearizable::{Object, Semantics};
+use serde_json::{Value, json};
+
+/// Each line is `NODE VERB OBJECT VALUE...`. Node 4 stands for the clients.
+fn analyze(script: &str) -> ValuePaths {
+    let (mut events, mut trace) = (Vec::new(), Trace::default());
+    for (time_ns, line) in (0..).step_by(1_000_000).zip(script.split("; ")) {
+        let words = Vec::from_iter(line.split(' '));
+        let values = Vec::from_iter(words[3..].iter().map(|it| it.parse::<i64>().unwrap()));
+        let position = |name: &str| name[1..].parse::<usize>().unwrap() - 1;
+        let file = |change| Action::File {
+            inode: words[2].len() as u64,
+            path: words[2].to_owned(),
+            change,
+        };
+        let action = match words[1] {
+            "writes" => file(FileChange::Written),
+            "syncs" => file(FileChange::Synced),
+            "truncates" => file(FileChange::Lost(Loss::Truncated)),
+            "loses" => file(FileChange::Lost(Loss::Power)),
+            "fails" => Action::PowerFailure,
+            "sends" => Action::Sent { to: position(words[2]) },
+            "gets" => Action::Delivered { from: position(words[2]) },
+            "overflows" => {
+                trace.truncated_ns = Some(time_ns);
+                continue;
+            }
+            kind => {
+                events.push(json!({
+                    "process": 0, "time": time_ns, "type": kind, "f": words[2], "key": 7,
+                    "value": values.first(), "node": words[0],
+                }));
+                continue;
+            }
+        };
+        let markers = values.iter().filter_map(|it| Marker::new(7, *it)).collect();
+        trace.push(TraceEvent { time_ns, node: position(words[0]), action, markers });
+    }
+    let text = Value::from(events).to_string();
+    let history =
+        &import::read(text.as_bytes(), "", Format::Json, ImportOptions::default()).unwrap().history;
+    let judgement = checkers_linearizable::check(
+        "",
+        history,
+        Object::Register,
+        &Semantics::STRICT,
+        &Budget::default(),
+    );
+    let nodes = &["n1", "n2", "n3"].map(String::from);
+    TracedRun { history, trace: &trace, nodes, first_key: Some(0) }.analyze(&[judgement])
+}
+
+/// n1 acknowledges the values 1 and 2, and a node then reads 1.
+fn stale_read(during_first: &str, during_second: &str, later: &str, reader: &str) -> ValuePaths {
+    analyze(&format!(
+        "n1 invoke write 1; {during_first}n1 ok write 1; n1 invoke write 2; {during_second}\
+         n1 ok write 2; {later}{reader} invoke read; {reader} ok read 1"
+    ))
+}
+
+#[test]
+fn a_loss_names_its_node_and_its_file() {
+    let first = "n1 writes log 1; n1 syncs log 1; ";
+    for (second, later, expected) in [
+        (
+            "n1 writes log 2; ",
+            "n1 loses log 2; ",
+            "Acknowledged by n1 when it was seen unsynced in log on n1; n1 lost power within 1 ms, \
+             which removed its last known copy from log",
+        ),
+        (
+            "n1 writes log 2; n1 writes snapshot 1; n1 truncates log 1 2; ",
+            "",
+            "Acknowledged by n1; its last known copy was removed when n1 truncated log; it was \
+             then not seen in snapshot, which had 1 of the 2 removed values",
+        ),
+        (
+            "n1 gets n4 2; ",
+            "n1 fails -; ",
+            "Acknowledged by n1, but not seen in any file, though other values were; n1 lost \
+             power within 1 ms",
+        ),
+    ] {
+        let path = &stale_read(first, second, later, "n2").paths[0];
+        assert_eq!((&*path.sentence, path.node.as_deref()), (expected, Some("n1")));
+    }
+}
+
+#[test]
+fn a_node_lacks_a_write_for_certain_only_if_its_other_values_were_seen_to_arrive() {
+    for (first, phrase) in [("n3 gets n1 1; ", "had not received"), ("", "was not seen to receive")]
+    {
+        let path = &stale_read(first, "n1 sends n3 2; ", "", "n3").paths[0];
+        let end = format!("but {phrase} this write (the packet from n1 to n3 was not delivered)");
+        assert!(path.sentence.ends_with(&end) && path.node.as_deref() == Some("n3"), "{path:?}");
+    }
+}
+
+#[test]
+fn nothing_is_said_that_the_trace_does_not_show() {
+    let hidden = stale_read("", "", "", "n3");
+    assert_eq!(hidden.paths[0].sentence, "The write was not seen in any file or packet");
+    assert_eq!(hidden.describe_syncs().unwrap(), "never seen in a file: 2 writes");
+    let redirected = &stale_read("n2 gets n4 1; ", "n2 writes log 2; ", "", "n3").paths[0].sentence;
+    assert!(!redirected.contains("n1") && !redirected.contains("n3"), "{redirected}");
+    assert!(stale_read("", "n1 writes log 2; ", "n1 overflows -; ", "n1").paths.is_empty());
+}
+
+#[test]
+fn only_syncs_before_the_acknowledgement_count() {
+    let found = stale_read(
+        "n1 syncs log 1; n1 syncs table 1; n2 syncs log 1; ",
+        "",
+        "n1 syncs log 2; ",
+        "n1",
+    );
+    assert_eq!(found.synced_when_acknowledged, [1, 0, 1, 0]);
+}
+
+#[test]
+fn a_long_path_is_shortened_and_keeps_its_loss() {
+    let later = "n1 writes snapshot 2; n1 truncates snapshot 2; ".repeat(500) + "n1 loses log 2; ";
+    let found = stale_read("", "n1 writes log 2; ", &later, "n1");
+    let path = &found.paths[0];
+    assert_eq!(path.steps.len() + path.omitted_steps, 1004);
+    assert!(path.steps.len() < 40 && found.activity.len() <= 120);
+    assert!(path.steps.iter().any(|it| it.text.ends_with("with the power")));
+}

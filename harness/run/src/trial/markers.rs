@@ -1,0 +1,42 @@
+//! Analyzes the trace of a run with `--mark-values`, once it has a verdict.
+
+use crate::value_paths;
+use crate::verdict::judge::HistoryVerdict;
+use crate::verdict::report_page::StoredContext;
+use checkers::value_path::TracedRun;
+use checkers_core::history::History;
+use checkers_core::reason::Reason;
+use checkers_core::value_path::trace::Trace;
+use checkers_core::words::seconds;
+use harness_case::TestCase;
+use harness_store::RunDir;
+use reports::Warnings;
+use targets::external::SystemConfig;
+
+const NOT_MARKED: &str = "this client or workload cannot mark its values, so --mark-values has \
+    recorded only file operations and connections";
+
+/// Stores the result, and gives notes on what it lacks.
+pub(super) fn analyze(
+    case: &TestCase,
+    run: &RunDir,
+    history: &History,
+    judged: &HistoryVerdict,
+    trace: Option<&Trace>,
+) -> Warnings {
+    let mut notes = Warnings::default();
+    let Some(trace) = trace else { return notes };
+    let first_key = case
+        .system
+        .configuration
+        .is_some_and(SystemConfig::marks_values)
+        .then(|| StoredContext::read(run).map_or(0, |it| it.first_key));
+    let paths = TracedRun { history, trace, nodes: &case.node_names(), first_key }
+        .analyze(&judged.judgements);
+    notes.note(Reason::SettingIgnored, first_key.is_none().then(|| NOT_MARKED.to_owned()));
+    let of_limit =
+        |ns| format!("markers were recorded only until {}; use a shorter run", seconds(ns));
+    notes.note(Reason::EnvironmentLimit, trace.truncated_ns.map(of_limit));
+    notes.note(Reason::Other, value_paths::write(run, &paths).err().map(|it| it.to_string()));
+    notes
+}

@@ -1,0 +1,53 @@
+//! `value-paths.json`: what the markers of a run have shown. The trace itself is not stored.
+
+use checkers_core::value_path::ValuePaths;
+use checkers_core::value_path::trace::{Action, FileChange, Trace};
+use harness_case::TestCase;
+use harness_config::exit::Failure;
+use harness_store::RunDir;
+use targets_core::environment::Environment;
+use targets_core::links::NodeId;
+use targets_core::persistence::{DiskReply, DiskRequest};
+
+const FILE: &str = "value-paths.json";
+
+/// Joins the traces of the disks with that of the network until `packets_until_ns`. `origin_ns` is
+/// the time that they give to the history's time 0. Nothing without `--mark-values`.
+pub(crate) fn collect_trace(
+    case: &TestCase,
+    environment: &mut dyn Environment,
+    origin_ns: u64,
+    packets_until_ns: u64,
+) -> Option<Trace> {
+    case.spec.mark_values.then_some(())?;
+    let mut parts = Vec::from_iter(environment.packet_trace());
+    parts.iter_mut().for_each(|it| it.rewind(packets_until_ns));
+    let mask = |path: &mut String| *path = targets_core::secrets::mask(path).into_owned();
+    for node in 0..environment.nodes() {
+        for reply in environment.ask_disks(NodeId(node), DiskRequest::ReadMarkerTrace).ok()? {
+            let DiskReply::MarkerTrace(mut trace) = reply else { continue };
+            for event in &mut trace.events {
+                event.node = node.into();
+                if let Action::File { path, change, .. } = &mut event.action {
+                    mask(path);
+                    if let FileChange::Renamed { from } = change {
+                        mask(from);
+                    }
+                }
+            }
+            parts.push(trace);
+        }
+    }
+    Some(Trace::merge(parts, origin_ns))
+}
+
+pub(crate) fn write(run: &RunDir, paths: &ValuePaths) -> Result<(), Failure> {
+    let json = serde_json::to_vec_pretty(paths);
+    run.write(FILE, &json.map_err(|error| Failure::Internal(format!("{FILE}: {error}")))?)
+}
+
+/// That of a stored run; empty if it has none.
+pub fn read(run: &RunDir) -> ValuePaths {
+    let stored = std::fs::read(run.file(FILE)).ok();
+    stored.and_then(|bytes| serde_json::from_slice(&bytes).ok()).unwrap_or_default()
+}
