@@ -3,7 +3,9 @@
 use super::TracedRun;
 use super::writes::MissedWrite;
 use checkers_core::history::fault_action::FaultKind;
-use checkers_core::value_path::trace::{Action, FileChange, TraceEvent};
+use checkers_core::value_path::marker::Marker;
+use checkers_core::value_path::trace::{Action, FileChange, TraceEvent, copies_after};
+use rustc_hash::{FxHashMap, FxHashSet};
 use std::collections::BTreeMap;
 
 #[derive(Clone, Copy)]
@@ -26,11 +28,13 @@ pub(super) struct Crash {
 pub(super) struct Journey<'a> {
     pub(super) events: Vec<&'a TraceEvent>,
     pub(super) crashes: Vec<Crash>,
+    /// Those before the write began.
+    pub(super) earlier_crashes: Vec<Crash>,
 }
 
 impl<'a> Journey<'a> {
     pub(super) fn of(run: &TracedRun<'a>, missed: &MissedWrite<'_>) -> Self {
-        let window = missed.write.invoke_ns..=missed.until_ns;
+        let window = ..=missed.until_ns;
         let (mut copies, mut events, mut crashes) = (Copies::new(), Vec::new(), Vec::new());
         for event in run.trace.events.iter().filter(|it| window.contains(&it.time_ns)) {
             let concerns_copy = match &event.action {
@@ -74,7 +78,8 @@ impl<'a> Journey<'a> {
         }
         model.exits.iter().for_each(|it| add(it.at.time_ns, &it.node, "exited"));
         crashes.sort_by_key(|it| it.time_ns);
-        Self { events, crashes }
+        let earlier = crashes.partition_point(|it| it.time_ns < missed.invoked_ns);
+        Self { events, crashes: crashes.split_off(earlier), earlier_crashes: crashes }
     }
 
     pub(super) fn copies_at(&self, time_ns: u64) -> Copies<'a> {
@@ -93,9 +98,19 @@ impl<'a> Journey<'a> {
         self.events.iter().find(|it| it.node == node).map(|it| it.time_ns)
     }
 
+    /// Whether the last thing that happened to it in a file is that a node removed it.
+    pub(super) fn ends_with_removal(&self) -> bool {
+        let last = self.events.iter().rev().find_map(|it| file_change(it));
+        matches!(last, Some(FileChange::Lost(loss)) if loss.is_by_node())
+    }
+
     pub(super) fn next_crash(&self, node: usize, since_ns: u64) -> Option<&Crash> {
         self.crashes.iter().find(|it| it.node == node && it.time_ns >= since_ns)
     }
+}
+
+pub(super) fn file_change(event: &TraceEvent) -> Option<&FileChange> {
+    if let Action::File { change, .. } = &event.action { Some(change) } else { None }
 }
 
 fn apply<'a>(copies: &mut Copies<'a>, event: &'a TraceEvent) {
@@ -107,4 +122,17 @@ fn apply<'a>(copies: &mut Copies<'a>, event: &'a TraceEvent) {
         _ => old.is_some_and(|it| it.is_synced),
     };
     copies.insert((event.node, *inode), FileCopy { path, is_synced });
+}
+
+/// The path of each file after these events of one node, and how many of these markers it has.
+pub(super) fn files_with<'a>(
+    wanted: &FxHashSet<&Marker>,
+    events: impl Iterator<Item = &'a TraceEvent>,
+) -> BTreeMap<u64, (String, usize)> {
+    let count =
+        |copies: FxHashMap<Marker, bool>| copies.keys().filter(|it| wanted.contains(it)).count();
+    copies_after(events)
+        .into_iter()
+        .map(|(inode, (path, copies))| (inode, (path, count(copies))))
+        .collect()
 }

@@ -43,11 +43,15 @@ impl TracedRun<'_> {
         });
         for (checker, evidence) in violations.take(PATHS_MAX) {
             let missed = writes::missed(self, &writes, evidence);
-            let Some(missed) = missed.filter(|it| self.is_traced_at(it.until_ns)) else {
+            let Some(mut missed) = missed.filter(|it| self.is_traced_at(it.until_ns)) else {
                 moments_ns.extend(evidence.span_ns().map(|it| it.1));
                 continue;
             };
-            let journey = copies::Journey::of(self, &missed);
+            let mut journey = copies::Journey::of(self, &missed);
+            // A node is right to remove a value that a later write has replaced.
+            if journey.ends_with_removal() && missed.advance_to_newest(self).is_some() {
+                journey = copies::Journey::of(self, &missed);
+            }
             let summary = sentence::summarize(self, &missed, &journey);
             let (steps, omitted_steps) = steps::of_path(self, &missed, &journey, summary.moment_ns);
             moments_ns.push(summary.moment_ns);

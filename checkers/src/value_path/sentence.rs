@@ -1,12 +1,15 @@
 //! Sums a path up. Each clause states recorded facts, and none claims to be the cause.
 
+mod fate;
+
 use super::TracedRun;
-use super::copies::{Copies, Crash, Journey};
-use super::steps::{describe_loss, file_name};
+use super::copies::{Copies, Journey, file_change};
+use super::steps::file_name;
 use super::writes::MissedWrite;
 use checkers_core::history::fault_action::FaultKind;
-use checkers_core::value_path::trace::{Action, FileChange, Loss, TraceEvent};
-use rustc_hash::{FxHashMap, FxHashSet};
+use checkers_core::value_path::trace::{Action, TraceEvent};
+use checkers_core::words::seconds;
+use rustc_hash::FxHashMap;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// A clause names so many files or nodes.
@@ -49,10 +52,6 @@ pub(super) fn summarize(
     }
 }
 
-fn file_change(event: &TraceEvent) -> Option<&FileChange> {
-    if let Action::File { change, .. } = &event.action { Some(change) } else { None }
-}
-
 /// `a`, `a and b`, `a, b, c and 2 more`.
 fn list(mut items: Vec<String>, conjunction: &str) -> String {
     if items.len() > NAMED_MAX + 1 {
@@ -61,14 +60,6 @@ fn list(mut items: Vec<String>, conjunction: &str) -> String {
     }
     let last = items.pop().unwrap_or_default();
     if items.is_empty() { last } else { format!("{} {conjunction} {last}", items.join(", ")) }
-}
-
-/// Rounded up, because sentences give upper bounds.
-fn duration(ns: u64) -> String {
-    match ns.div_ceil(1_000_000) {
-        ms @ ..1000 => format!("{} ms", ms.max(1)),
-        ms => format!("{:.1} s", ms.div_ceil(100) as f64 / 10.0),
-    }
 }
 
 impl Narrator<'_> {
@@ -123,7 +114,7 @@ impl Narrator<'_> {
             let mut actions = fault.action.iter().filter(|it| it.kind == FaultKind::Disk);
             actions.any(|it| it.nodes.iter().any(|it| it == self.run.name(node)))
                 && fault.began.time_ns <= self.missed.confirmed_ns
-                && fault.ended.is_none_or(|it| it.time_ns >= self.missed.write.invoke_ns)
+                && fault.ended.is_none_or(|it| it.time_ns >= self.missed.invoked_ns)
         })?;
         Some(format!(", during the fault {}", fault.name))
     }
@@ -137,6 +128,7 @@ impl Narrator<'_> {
             BTreeSet::from_iter(events.filter(|it| is_wanted(it)).map(|it| it.node))
         };
         let mut nodes = nodes_where(&|it| file_change(it).is_some());
+        self.tell_unstored(&nodes);
         if nodes.is_empty() {
             nodes =
                 nodes_where(&|it| matches!(it.action, Action::Delivered { from } if from < count));
@@ -152,6 +144,30 @@ impl Narrator<'_> {
         nodes
     }
 
+    /// TCP sends a packet again after a partition, when its receiver may no longer want it.
+    fn tell_unstored(&mut self, storing: &BTreeSet<usize>) {
+        let events = &self.journey.events;
+        let holders = BTreeSet::from_iter(
+            events.iter().filter(|it| file_change(it).is_some()).map(|it| it.node),
+        );
+        let (nodes, times_ns): (Vec<_>, Vec<_>) = storing
+            .difference(&holders)
+            .filter_map(|it| Some((*it, self.journey.first_seen_on(*it)?)))
+            .unzip();
+        if let Some(first_ns) = times_ns.into_iter().min().filter(|_| !holders.is_empty()) {
+            let (names, delay) = (self.names(nodes, "and"), self.lateness(first_ns));
+            self.clauses
+                .push(format!("it reached {names}{delay}, and was not seen in a file there"));
+        }
+    }
+
+    fn lateness(&self, time_ns: u64) -> String {
+        match time_ns.saturating_sub(self.missed.confirmed_ns) / 1_000_000 {
+            0 => String::new(),
+            ms => format!(" only {} or more later", seconds(ms * 1_000_000)),
+        }
+    }
+
     fn undelivered(&self, receivers: &BTreeSet<usize>) -> String {
         let sent = self.journey.events.iter().find_map(|it| match it.action {
             Action::Sent { to } if receivers.contains(&to) => {
@@ -161,133 +177,6 @@ impl Narrator<'_> {
         });
         sent.map(|[from, to]| format!(" (the packet from {from} to {to} was not delivered)"))
             .unwrap_or_default()
-    }
-
-    fn tell_crash(&mut self, crash: &Crash, since_ns: u64) {
-        let delay =
-            crash.time_ns.checked_sub(since_ns).map(|it| format!(" within {}", duration(it)));
-        self.clauses.push(format!(
-            "{} {}{}",
-            self.run.name(crash.node),
-            crash.verb,
-            delay.unwrap_or_default()
-        ));
-    }
-
-    /// What became of it on the node that had it longest. Says whether that node may still have it.
-    fn tell_fate(&mut self) -> bool {
-        let journey = self.journey;
-        let MissedWrite { confirmed_ns, until_ns, reader, .. } = *self.missed;
-        let left = journey.copies_at(until_ns);
-        let in_files =
-            || journey.events.iter().enumerate().filter(|it| file_change(it.1).is_some());
-        let of_reader = in_files().rfind(|it| Some(it.1.node) == reader && !left.is_empty());
-        let Some((last_position, last)) = of_reader.or(in_files().next_back()) else {
-            let has_had_it =
-                |it: &&Crash| journey.first_seen_on(it.node).is_some_and(|ns| ns <= it.time_ns);
-            let Some(crash) = journey.crashes.iter().find(has_had_it) else { return true };
-            self.tell_crash(crash, confirmed_ns);
-            self.focus = Some((crash.node, crash.time_ns));
-            return (0..self.run.nodes.len())
-                .any(|it| it != crash.node && journey.first_seen_on(it).is_some());
-        };
-        let node = last.node;
-        let is_gone = left.keys().all(|it| it.0 != node);
-        let until_ns = if is_gone { last.time_ns } else { until_ns };
-        // Its last change before that: a new copy, or the removal of another one.
-        let previous = in_files().rfind(|(position, it)| {
-            let is_change =
-                matches!(file_change(it), Some(FileChange::Written | FileChange::Lost(_)));
-            it.node == node && is_change && !(is_gone && *position == last_position)
-        });
-        if let Some((position, event)) = previous
-            && let Some(crash) =
-                journey.next_crash(node, event.time_ns).filter(|it| it.time_ns < until_ns)
-        {
-            self.tell_restart(position, crash);
-        }
-        if is_gone {
-            self.tell_last_loss(last_position, left.is_empty());
-        }
-        !left.is_empty()
-    }
-
-    /// The node had a copy when it crashed, but may not use the file that was left.
-    fn tell_restart(&mut self, position: usize, crash: &Crash) {
-        let (event, mut copies) =
-            (self.journey.events[position], self.journey.copies_at(crash.time_ns));
-        copies.retain(|(node, _), _| *node == crash.node);
-        let files = list(copies.values().map(|it| file_name(it.path)).collect(), "and");
-        let name = self.run.name(crash.node);
-        let removal = match &event.action {
-            Action::File { path, change: FileChange::Lost(loss), .. }
-                if event.time_ns < crash.time_ns =>
-            {
-                format!("{}, and ", describe_loss(*loss, path))
-            }
-            _ => String::new(),
-        };
-        self.clauses.push(format!(
-            "{name} {removal}{} while it was seen only in {files} there",
-            crash.verb
-        ));
-        self.focus = Some((crash.node, crash.time_ns));
-    }
-
-    fn tell_last_loss(&mut self, position: usize, is_last_anywhere: bool) {
-        let event = self.journey.events[position];
-        let Action::File { inode, path, change: FileChange::Lost(loss) } = &event.action else {
-            return;
-        };
-        let (name, file) = (self.run.name(event.node), file_name(path));
-        let copy =
-            if is_last_anywhere { "its last known copy" } else { "its last known copy there" };
-        let delay = match event.time_ns.checked_sub(self.missed.confirmed_ns) {
-            Some(ns) if self.focus.is_none() => format!(" within {}", duration(ns)),
-            _ => String::new(),
-        };
-        self.focus.get_or_insert((event.node, event.time_ns));
-        let clause = match loss {
-            Loss::Power => format!("{name} lost power{delay}, which removed {copy} from {file}"),
-            Loss::NameWithPower => {
-                format!("{name} lost power{delay}, which removed the whole file {file} with {copy}")
-            }
-            _ => format!("{copy} was removed when {name} {}", describe_loss(*loss, path)),
-        };
-        self.clauses.push(clause);
-        if matches!(loss, Loss::Overwritten | Loss::Truncated | Loss::Unlinked | Loss::Replaced) {
-            self.clauses.extend(self.describe_successor(event, *inode));
-            if let Some(crash) = self.journey.next_crash(event.node, event.time_ns) {
-                self.tell_crash(crash, event.time_ns);
-            }
-        }
-    }
-
-    /// The file that has kept most of the other values that were removed with this one.
-    fn describe_successor(&self, removal: &TraceEvent, removed: u64) -> Option<String> {
-        let (wanted, mut files) = (FxHashSet::from_iter(&removal.markers), BTreeMap::new());
-        let earlier = self.run.trace.events.iter().take_while(|it| !std::ptr::eq(*it, removal));
-        for event in earlier.filter(|it| it.node == removal.node) {
-            let Action::File { inode, path, change } = &event.action else { continue };
-            let (name, kept) = files.entry(*inode).or_insert((path, FxHashSet::default()));
-            *name = path;
-            for marker in event.markers.iter().filter(|it| wanted.contains(it)) {
-                _ = if let FileChange::Lost(_) = change {
-                    kept.remove(marker)
-                } else {
-                    kept.insert(marker)
-                };
-            }
-        }
-        files.remove(&removed);
-        let (path, kept) =
-            files.values().max_by_key(|it| it.1.len()).filter(|it| !it.1.is_empty())?;
-        Some(format!(
-            "it was then not seen in {}, which had {} of the {} removed values",
-            file_name(path),
-            kept.len(),
-            wanted.len()
-        ))
     }
 
     /// Once every copy is gone, it does not matter which node was asked.
@@ -310,9 +199,12 @@ impl Narrator<'_> {
         let files = list(copies.values().map(|it| file_name(it.path)).collect(), "and");
         let detail = match self.journey.first_seen_on(node) {
             _ if !copies.is_empty() => format!(" without it, although it was in {files} there"),
-            Some(ns) if ns < read.invoke_ns => {
-                " without it, although it had reached that node".to_owned()
-            }
+            Some(ns) if ns < read.invoke_ns => match self.lateness(ns) {
+                late if late.is_empty() => {
+                    " without it, although it had reached that node".to_owned()
+                }
+                late => format!(" without it, and it had reached that node{late}"),
+            },
             Some(_) => ", and was first seen to have this write during that read".to_owned(),
             None if writer == reader => " without it".to_owned(),
             None => {

@@ -94,11 +94,11 @@ pub(super) fn of_path(
             || !fault.killed.is_empty();
         let (began_ns, ended_ns) =
             (fault.began.time_ns, fault.ended.map_or(u64::MAX, |it| it.time_ns));
-        if began_ns > missed.until_ns || ended_ns < missed.write.invoke_ns {
+        if began_ns > missed.until_ns || ended_ns < missed.invoked_ns {
             continue;
         }
         let title = format!("fault {} ({})", fault.id, fault.name);
-        if !is_crash || began_ns < missed.write.invoke_ns {
+        if !is_crash || began_ns < missed.invoked_ns {
             let summary = fault
                 .action
                 .as_ref()

@@ -134,3 +134,30 @@ fn a_long_path_is_shortened_and_keeps_its_loss() {
     assert!(path.steps.len() < 40 && found.activity.len() <= 120);
     assert!(path.steps.iter().any(|it| it.text.ends_with("with the power")));
 }
+
+#[test]
+fn the_removal_of_a_replaced_value_is_not_blamed() {
+    for outcome in ["ok", "fail"] {
+        let later = format!(
+            "n1 invoke write 3; n1 writes table 3; n1 {outcome} write 3; n1 truncates log 2; "
+        );
+        let path = &stale_read("n3 gets n1 1; ", "n1 writes log 2; ", &later, "n3").paths[0];
+        assert!(
+            !path.sentence.contains("truncated") && path.node.as_deref() == Some("n3"),
+            "{path:?}"
+        );
+    }
+}
+
+#[test]
+fn what_came_before_the_loss_is_named_too() {
+    let synced = "n1 writes log 2; n1 syncs log 2; ";
+    for (first, later, phrase) in [
+        ("", "n1 truncates log 2; n1 writes log 2; n1 loses log 2; ", "n1 truncated log, and no"),
+        ("n1 writes log; n1 fails -; ", "n1 fails -; ", "wrote on without truncating it"),
+        ("n2 writes log 1; ", "n2 gets n1 2; ", "it reached n2 only 0.001 s or more later"),
+    ] {
+        let sentence = &stale_read(first, synced, later, "n1").paths[0].sentence;
+        assert!(sentence.contains(phrase), "{sentence}");
+    }
+}

@@ -3,8 +3,10 @@
 use super::TracedRun;
 use checkers_core::history::EventType;
 use checkers_core::history::pairing::Operation;
+use checkers_core::ranges::BATCH;
 use checkers_core::value_path::marker::{Marker, values_in_argument, values_in_result};
 use checkers_core::verdict::{Evidence, EvidenceOp};
+use checkers_core::watch::PUT;
 use rustc_hash::{FxHashMap, FxHashSet};
 
 #[derive(Clone, Copy, Debug)]
@@ -18,7 +20,9 @@ pub(super) struct Write {
 pub(super) struct MissedWrite<'a> {
     pub(super) marker: Marker,
     key: i64,
-    pub(super) write: &'a EvidenceOp,
+    pub(super) invoked_ns: u64,
+    /// The later writes that replace it, in order.
+    pub(super) successors: Vec<(Marker, Write)>,
     /// When it was acknowledged. An indeterminate write is confirmed by a read instead.
     pub(super) confirmed_ns: u64,
     pub(super) is_acknowledged: bool,
@@ -31,6 +35,21 @@ pub(super) struct MissedWrite<'a> {
 }
 
 impl MissedWrite<'_> {
+    /// Turns to the newest write of its key that the same read has missed.
+    pub(super) fn advance_to_newest(&mut self, run: &TracedRun<'_>) -> Option<()> {
+        let read_ns = self.read?.invoke_ns;
+        let newest = self
+            .successors
+            .iter()
+            .rposition(|it| it.1.acknowledged_ns.is_some_and(|ns| ns <= read_ns))?;
+        let (marker, write) = self.successors.drain(..=newest).next_back()?;
+        (self.marker, self.confirmed_ns, self.is_acknowledged) =
+            (marker, write.acknowledged_ns?, true);
+        self.invoked_ns = run.history.events()[write.invocation].time_ns;
+        self.writer = self.writer.and(run.node_at(write.invocation));
+        Some(())
+    }
+
     pub(super) fn describe(&self) -> String {
         format!(
             "value {} of key {}, written as {}",
@@ -125,10 +144,21 @@ pub(super) fn missed<'a>(
     let (confirmed_ns, marker, write, op) = candidates.max_by_key(|it| (it.2.invocation, it.1))?;
     let node_of =
         |op: &EvidenceOp| run.node_at(op.invoke_index).filter(|_| are_nodes_as_named(run, writes));
+    let replaces = |other: &Write| {
+        let f = run.history.text(run.history.events()[other.invocation].f);
+        other.key == write.key
+            && other.invocation > write.invocation
+            && ["write", "cas", PUT, BATCH].contains(&f)
+    };
+    let mut successors = Vec::from_iter(
+        writes.iter().filter(|it| replaces(it.1) && !found.contains(it.0)).map(|it| (*it.0, *it.1)),
+    );
+    successors.sort_by_key(|it| it.1.invocation);
     Some(MissedWrite {
         marker,
         key: write.key,
-        write: op,
+        invoked_ns: op.invoke_ns,
+        successors,
         confirmed_ns,
         is_acknowledged: write.acknowledged_ns == Some(confirmed_ns),
         read,

@@ -1,7 +1,9 @@
 //! What the disks and the switch record: operations and markers, but no other contents.
 
 use super::marker::Marker;
+use rustc_hash::FxHashMap;
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
 
 /// The memory of the events of one disk, or of the network. Later ones are not recorded.
 const LOG_BYTES_MAX: usize = 64 << 20;
@@ -74,6 +76,13 @@ pub enum Loss {
     Fault,
 }
 
+impl Loss {
+    /// Whether an operation of the node has caused it, rather than a fault.
+    pub fn is_by_node(self) -> bool {
+        matches!(self, Self::Overwritten | Self::Truncated | Self::Unlinked | Self::Replaced)
+    }
+}
+
 /// Events in order of time.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct Trace {
@@ -119,4 +128,26 @@ impl Trace {
         events.sort_by_key(|it| it.time_ns);
         Self { events, truncated_ns, bytes: 0 }
     }
+}
+
+/// The path of each file after these events of a disk, and whether each of its markers is synced.
+pub fn copies_after<'a>(
+    events: impl IntoIterator<Item = &'a TraceEvent>,
+) -> BTreeMap<u64, (String, FxHashMap<Marker, bool>)> {
+    let mut files = BTreeMap::<u64, (String, FxHashMap<Marker, bool>)>::new();
+    for event in events {
+        let Action::File { inode, path, change } = &event.action else { continue };
+        let (name, copies) = files.entry(*inode).or_default();
+        // A loss has the name that the file had before a power failure.
+        if !matches!(change, FileChange::Lost(_)) {
+            name.clone_from(path);
+        }
+        for marker in &event.markers {
+            match change {
+                FileChange::Lost(_) => copies.remove(marker),
+                _ => copies.insert(*marker, *change != FileChange::Written),
+            };
+        }
+    }
+    files
 }

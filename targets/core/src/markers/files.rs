@@ -7,7 +7,7 @@ use crate::persistence::{
     BLOCK_BYTES, Cell, Inode, Kind, Mark, Operation, Pending, SyncScope, Update, Value,
 };
 use checkers_core::value_path::marker::{Marker, leading_digits, trailing_digits};
-use checkers_core::value_path::trace::{Action, FileChange, Loss, Trace, TraceEvent};
+use checkers_core::value_path::trace::{Action, FileChange, Loss, Trace, TraceEvent, copies_after};
 use rustc_hash::{FxHashMap, FxHashSet};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
@@ -321,21 +321,4 @@ impl FileMarkers {
             self.record(inode, &path, change, markers);
         }
     }
-}
-
-/// The path of each file after these events, and whether each of its markers is synced.
-pub fn copies_after(events: &[TraceEvent]) -> BTreeMap<Inode, (String, FxHashMap<Marker, bool>)> {
-    let mut files = BTreeMap::<Inode, (String, FxHashMap<Marker, bool>)>::new();
-    for event in events {
-        let Action::File { inode, path, change } = &event.action else { continue };
-        let (name, copies) = files.entry(*inode).or_default();
-        name.clone_from(path);
-        for marker in &event.markers {
-            match change {
-                FileChange::Lost(_) => copies.remove(marker),
-                _ => copies.insert(*marker, *change != FileChange::Written),
-            };
-        }
-    }
-    files
 }

@@ -6,5 +6,5 @@ mod files;
 mod packets;
 
 pub use client::MarkingClient;
-pub use files::{FileMarkers, copies_after};
+pub use files::FileMarkers;
 pub use packets::{PacketMarkers, Passage};

@@ -2,12 +2,12 @@
 
 use super::{Bytes, Disk, Ext4, Posix};
 use checkers_core::value_path::marker::Marker;
+use checkers_core::value_path::trace::copies_after;
 use proptest::prelude::*;
 use std::collections::BTreeSet;
 use std::fs;
 use std::os::unix::fs::MetadataExt;
 use std::path::Path;
-use targets_core::markers::copies_after;
 use targets_core::persistence::{DiskModel, DiskOptions, DiskReply, DiskRequest, Survivors};
 use targets_core::seed::{Seed, Stream};
 
@@ -36,7 +36,7 @@ fn recorded(disk: &mut Disk, must_be_synced: bool) -> BTreeSet<(u64, Marker)> {
     let mut all = BTreeSet::new();
     for (inode, (path, copies)) in copies_after(&trace.events) {
         let found = disk.root.join(&path).metadata().ok().map(|it| it.ino());
-        assert!(copies.is_empty() || found == Some(inode), "{path}: {:#?}", trace.events);
+        assert!(copies.is_empty() || found == Some(inode), "{path}: {:?}", trace.events);
         all.extend(copies.iter().filter(|it| *it.1 || !must_be_synced).map(|it| (inode, *it.0)));
     }
     all
