@@ -3,7 +3,7 @@
 
 use crate::generator::Update;
 use crate::workload::{Settings, SettingsError, Workload, WorkloadOption};
-use checkers_core::history::{Datum, Op, Outcome};
+use checkers_core::history::{Datum, EventType, History, Op, Outcome};
 use checkers_core::sorting::SharedSort;
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
@@ -154,6 +154,41 @@ impl UserOperations {
         let waiting = Vec::from_iter((0..self.all.len()).filter(|at| is_waiting(&self.all[*at].1)));
         self.observe(&Update::Completed { thread: 0, op, outcome: &Outcome::Ok(result.clone()) });
         waiting.into_iter().filter_map(|at| self.operation(at, 1, stream)).collect()
+    }
+
+    /// These operations with the saved values of a history, and unique numbers that it lacks.
+    #[doc(hidden)]
+    pub fn continuing(&self, history: &History) -> Self {
+        let last_unique = (1 << 41) + ((history.len() as i64) << 20);
+        let mut operations = Self { last_unique, ..self.clone() };
+        for event in history.events().iter().filter(|event| event.kind == EventType::Ok) {
+            let mut saving = self.all.iter().filter(|(_, it)| !it.saves.is_empty());
+            let Some((f, _)) = saving.find(|(f, _)| *f == history.text(event.f)) else { continue };
+            let key = event.key.and_then(|key| history.text(key).parse().ok());
+            let op = &Op { f, key, value: Datum::Nil };
+            let outcome = &Outcome::Ok(history.datum(event.value));
+            operations.observe(&Update::Completed { thread: 0, op, outcome });
+        }
+        operations
+    }
+
+    /// An operation of another history, with new arguments if it uses saved values. Nothing if
+    /// this history has not produced them.
+    #[doc(hidden)]
+    pub fn with_own_saved_values(&mut self, op: &Op, stream: &mut Stream) -> Option<Op> {
+        match self.all.iter().position(|(f, it)| *f == op.f && self.uses_saved_value(&it.value)) {
+            Some(position) => self.operation(position, op.key.unwrap_or(0), stream),
+            None => Some(op.clone()),
+        }
+    }
+
+    fn uses_saved_value(&self, template: &Value) -> bool {
+        match template {
+            _ if self.saved_name(template).is_some() => true,
+            Value::Array(parts) => parts.iter().any(|it| self.uses_saved_value(it)),
+            Value::Object(parts) => parts.values().any(|it| self.uses_saved_value(it)),
+            _ => false,
+        }
     }
 
     /// Whether the final operations read every key.

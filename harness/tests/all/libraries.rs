@@ -124,3 +124,30 @@ fn the_model_of_the_guide_checks_runs_and_crash_states_but_no_stored_run() {
         assert!(!directory.path().join("executed").exists());
     }
 }
+
+#[test]
+fn a_crash_state_knows_the_last_updates_of_the_run_and_no_result_after_the_crash() {
+    let node = r#"import json, sqlite3, sys
+db = sqlite3.connect(sys.argv[1] + '/db', isolation_level=None)
+db.executescript('pragma synchronous = extra; create table if not exists t (n)')
+for request in map(json.loads, sys.stdin):
+    if request['f'] == 'add': db.execute('insert into t values (1)')
+    count = db.execute('select count(*) from t').fetchone()[0]
+    value = count if request['f'] == 'add' else request['value'] <= count
+    print(json.dumps({'id': request['id'], 'type': 'ok', 'value': value}), flush=True)"#;
+    let model = "import tribunal_model
+def step(count, op):
+    if op.f == 'add' and op.returned(count + 1): yield count + 1
+    if op.f == 'has' and op.returned(True): yield count
+tribunal_model.serve(step, 0)";
+    let workload = "\n[workload]\nmodel = 'python3 model.py'\n[workload.operations]
+        add = { final = true, saves = { row = '' } }
+        has = { read-only = true, value = { saved = 'row' } }";
+    let Some(directory) = example(|_| node.into()) else { return };
+    let system = directory.path().join("tribunal.toml");
+    fs::write(&system, fs::read_to_string(&system).unwrap() + workload).unwrap();
+    fs::write(directory.path().join("model.py"), model).unwrap();
+    let command = format!("run --on=sim --seed=1 --time=1s --crash-states=60 {LOAD}");
+    let (code, text) = tribunal(directory.path(), &words(&command));
+    assert_eq!(code, 0, "{text}");
+}

@@ -148,7 +148,10 @@ pub(in super::super) fn general(
     placed: &[String],
     stuck: Option<(String, &str)>,
 ) -> String {
-    let no_order = format!("no order of these {count} operations explains their results");
+    let no_order = match count {
+        1 => "the result of this operation is impossible".to_owned(),
+        _ => format!("no order of these {count} operations explains their results"),
+    };
     match stuck {
         None => no_order,
         Some((op, why)) if placed.is_empty() => {

@@ -50,6 +50,13 @@ impl Adapter<'_> {
                 continue;
             }
             op.result = changed;
+            // A result that selects the partition is checked against another state.
+            let both = [self.text(id), op.to_text().into()];
+            let described =
+                self.greeting.describe.then(|| protocol::describe(&*self.program.transport, &both));
+            if matches!(described, Some(Ok(it)) if it[0].partition != it[1].partition) {
+                continue;
+            }
             // A program that cannot even read the result has not accepted it.
             let next = protocol::step(&*self.program.transport, &self.text(state), &op.to_text());
             let usual = self.text(targets[0]);

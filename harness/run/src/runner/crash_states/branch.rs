@@ -92,7 +92,8 @@ pub(super) struct Branch<'a> {
 }
 
 impl<'a> Branch<'a> {
-    /// Begins with the main phase of `whole` before `until_ns`. Open operations are indeterminate.
+    /// Begins with the main phase of `whole` and its later updates, as far as they came before
+    /// `until_ns`. Open operations are indeterminate.
     pub(super) fn new(
         probes: &'a Probes<'a>,
         whole: &History,
@@ -103,10 +104,17 @@ impl<'a> Branch<'a> {
         history.symbols.clone_from(&whole.symbols);
         let (mut is_main, mut is_before_service, mut process, mut last_key) =
             (false, true, 0, None);
-        for event in whole.events().iter().take_while(|event| event.time_ns < until_ns) {
-            match whole.model().phase_at(history.len()) {
+        let is_update = |event: &Event| {
+            event.process.number().is_some()
+                && !probes.case.workload.looks.contains(&whole.text(event.f))
+        };
+        let events = whole.events().iter().take_while(|event| event.time_ns < until_ns);
+        for (index, event) in events.enumerate() {
+            match whole.model().phase_at(index) {
                 Some(Phase::Main) => is_main = true,
-                Some(_) => break,
+                // The disks record the whole run, in which a roll call or a final step may write.
+                Some(_) if is_update(event) => {}
+                Some(_) => continue,
                 None => {}
             }
             match event.kind {
@@ -301,8 +309,9 @@ impl<'a> Branch<'a> {
             _ => read.key,
         };
         let last_key = self.last_key.max(probes.reads.iter().filter_map(|read| read.key).min());
-        let mut reads = probes.reads.iter().filter(|read| first_key(read) <= last_key);
-        reads.all(|read| self.read_to_end(driver, read.clone(), stop))
+        let reads = probes.reads.iter().filter(|read| first_key(read) <= last_key);
+        let mut reads = reads.filter_map(probes.adapter(self.history()));
+        reads.all(|read| self.read_to_end(driver, read, stop))
     }
 
     /// A log needs several polls. They are bounded, since a broken one may never end.
@@ -313,7 +322,7 @@ impl<'a> Branch<'a> {
         stop: &dyn Fn() -> bool,
     ) -> bool {
         for _ in 0..=self.history().len() {
-            if !self.until_success(driver, &mut std::iter::repeat(&read), stop) {
+            if !self.until_success(driver, &mut std::iter::repeat(read.clone()), stop) {
                 return false;
             }
             let history = self.history();
@@ -330,8 +339,10 @@ impl<'a> Branch<'a> {
     fn write(&mut self, driver: &mut dyn NodeDriver, stop: &dyn Fn() -> bool) -> bool {
         self.writes_began_ns = driver.now_ns();
         let mut writes = self.probes.writes[self.next_write..].iter().map(|(_, write)| write);
-        let is_serving =
-            (0..WRITES).all(|_| writes.len() == 0 || self.until_success(driver, &mut writes, stop));
+        let mut adapted =
+            writes.by_ref().filter_map(self.probes.adapter(self.history())).peekable();
+        let is_serving = (0..WRITES)
+            .all(|_| adapted.peek().is_none() || self.until_success(driver, &mut adapted, stop));
         self.next_write = self.probes.writes.len() - writes.len();
         is_serving
     }
@@ -340,12 +351,12 @@ impl<'a> Branch<'a> {
     fn until_success(
         &mut self,
         driver: &mut dyn NodeDriver,
-        attempts: &mut dyn Iterator<Item = &Op>,
+        attempts: &mut dyn Iterator<Item = Op>,
         stop: &dyn Fn() -> bool,
     ) -> bool {
         let (began_ns, mut pause) = (driver.now_ns(), Duration::from_millis(1));
         let pause_max = self.probes.deadline / ATTEMPTS;
-        for (attempt, op) in (0..).zip(attempts).take_while(|_| !stop()) {
+        for (attempt, ref op) in (0..).zip(attempts).take_while(|_| !stop()) {
             let (invoked_ns, process) = (driver.now_ns(), Process::client(self.process));
             let node = NodeId((attempt % u32::from(self.probes.client_nodes)) as u8);
             self.recorder.invoke(invoked_ns, process, node, op);

@@ -10,10 +10,12 @@ use harness_config::exit::Failure;
 use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::time::Duration;
+use workloads::user_operations::UserOperations;
 
 pub(super) struct Probes<'a> {
     pub(super) case: &'a TestCase,
     pub(super) model: RefCell<Option<UserModel>>,
+    pub(super) user_operations: Option<UserOperations>,
     pub(super) reads: Vec<Op>,
     /// Those that succeeded, with the times of their invocations.
     pub(super) writes: Vec<(u64, Op)>,
@@ -28,6 +30,16 @@ pub(super) struct Probes<'a> {
 }
 
 impl<'a> Probes<'a> {
+    /// Adapts probes to a branch, in which the results that they refer to may not exist.
+    pub(super) fn adapter(&self, branch: &History) -> impl FnMut(&Op) -> Option<Op> + use<> {
+        let mut operations = self.user_operations.as_ref().map(|it| it.continuing(branch));
+        let mut stream = self.case.seed.stream("arguments after a crash");
+        move |op| match &mut operations {
+            Some(operations) => operations.with_own_saved_values(op, &mut stream),
+            None => Some(op.clone()),
+        }
+    }
+
     pub(super) fn of(case: &'a TestCase, history: &History) -> Result<Self, Failure> {
         let (mut reads, mut writes, mut open) = (Vec::new(), Vec::new(), BTreeMap::new());
         let mut first_response_ns = u64::MAX;
@@ -66,6 +78,7 @@ impl<'a> Probes<'a> {
         Ok(Self {
             case,
             model: RefCell::new(UserModel::of(case)),
+            user_operations: UserOperations::of(&case.settings()).ok(),
             reads,
             writes,
             first_response_ns,
