@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use targets_core::links::NodeId;
 use targets_core::node_names::NodeLabel;
+use targets_core::node_settings::PerNodeSetting;
 
 /// What the names in a scenario can refer to.
 #[derive(Clone, Debug, Default)]
@@ -18,8 +19,11 @@ pub struct Roster {
     pub mocks: Vec<NodeId>,
     /// The nodes that are restarted whenever they exit, after a pause that grows.
     pub supervised: Vec<NodeId>,
-    /// The nodes that have a second version.
+    /// The nodes whose version or settings can change.
     pub upgradable: Vec<NodeId>,
+    /// Those of `[vary]`. If there are none, each upgradable node has a second version.
+    #[doc(hidden)]
+    pub settings: Vec<PerNodeSetting>,
     /// The nodes that the commands of `[membership]` can remove and add.
     pub members: Vec<NodeId>,
     /// Whether a removed member keeps its data.

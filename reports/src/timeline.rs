@@ -10,7 +10,7 @@
 //! ```
 
 use crate::chart::TimeAxis;
-use crate::cluster::{Cluster, State};
+use crate::cluster::{Cluster, Injected, State};
 use crate::happenings::{Effect, Happenings, Undo, phase_word};
 use crate::logs::LogView;
 use crate::story::FAULTS_MAX;
@@ -18,6 +18,9 @@ use crate::text;
 
 /// Segments of one row that are drawn.
 const MARKS_MAX: usize = 400;
+
+/// Each has a row below every node.
+const SETTINGS_MAX: usize = 4;
 
 /// Tracks of overlapping faults; what needs more shares the last one.
 const TRACKS_MAX: usize = 6;
@@ -74,7 +77,10 @@ impl Timeline {
             faults,
             builder.violations(),
         ];
-        rows.extend((0..cluster.nodes.len()).map(|node| builder.node(cluster, node)));
+        for (node, name) in cluster.nodes.iter().enumerate() {
+            rows.push(builder.node(cluster, node));
+            rows.extend(builder.settings(cluster, name));
+        }
         rows.push(builder.activity());
         rows.retain(|row| !row.segments.is_empty());
         Self { end_us: end_ns / 1_000, rows, bands }
@@ -170,6 +176,28 @@ impl Builder<'_> {
             }
         });
         row("nearby I/O", marks.take(MARKS_MAX).collect())
+    }
+
+    /// A row for each version or setting of the node that has changed anywhere in the cluster.
+    fn settings(&self, cluster: &Cluster<'_>, node: &String) -> Vec<StripRow> {
+        let mut settings = std::collections::BTreeMap::new();
+        for Injected { fault, start_ns, .. } in &cluster.faults {
+            let Some(action) = &fault.action else { continue };
+            if let Some(change) = action.setting.as_ref().filter(|it| it.used_by.contains(node)) {
+                let values = settings.entry(&change.name).or_insert(vec![(0, &change.from)]);
+                values.extend(action.nodes.contains(node).then_some((*start_ns, &change.to)));
+            }
+        }
+        let rows = settings.into_iter().take(SETTINGS_MAX).map(|(name, values)| {
+            let ends = values.iter().skip(1).map(|it| it.0).chain([self.time.end_ns]);
+            let segments =
+                values.iter().zip(ends).take(MARKS_MAX).map(|((start_ns, value), end_ns)| {
+                    let class = if *value == values[0].1 { "phase" } else { "changed" };
+                    self.segment(*start_ns, end_ns, class, &text::bounded(value, 40))
+                });
+            row(&format!("{node} {}", text::bounded(name, 40)), segments.collect())
+        });
+        rows.collect()
     }
 
     /// Later segments are drawn over earlier ones.

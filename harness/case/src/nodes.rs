@@ -79,6 +79,10 @@ pub(super) fn roster(config: Option<&SystemConfig>, spec: &CaseSpec) -> Roster {
                 leading.map_or_else(|| topology.servers(), |it| NodeId::select(&roster.labels, it));
             roster.client_nodes = spec.command.is_empty().then(|| topology.client_nodes());
             (roster.spared, roster.upgradable) = (topology.spared(), topology.upgradable());
+            roster.settings = config.map(|it| it.per_node_settings(spec.nodes)).unwrap_or_default();
+            roster.upgradable.extend(roster.settings.iter().flat_map(|it| &it.nodes));
+            roster.upgradable.sort_unstable();
+            roster.upgradable.dedup();
             (roster.mocks, roster.supervised) = (topology.mocks(), topology.supervised());
             if let Some(membership) = file.and_then(|file| file.membership.as_ref()) {
                 roster.members = membership.members(&topology);

@@ -71,6 +71,14 @@ impl TestCase {
         refusal.map_or(Ok(()), |why| Err(Failure::Usage(why)))
     }
 
+    /// Only for new runs, since stored ones may have such steps.
+    pub(super) fn check_steps_can_begin(&self) -> Result<(), Failure> {
+        let (scenarios, roster) = (self.scenarios(), self.roster());
+        scenarios.iter().find_map(|it| it.impossible_step(&roster)).map_or(Ok(()), |(step, why)| {
+            Err(Failure::Usage(format!("the step `{step}` can never begin: {why}")))
+        })
+    }
+
     pub(super) fn refusal_of(
         &self,
         scenario: &Scenario,

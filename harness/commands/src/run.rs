@@ -68,6 +68,7 @@ fn prepare(draft: CaseDraft, script: Option<&Path>) -> Result<(TestCase, RunDir)
             parsed.map_err(|error| Failure::Usage(format!("{}: {error}", path.display())))?;
     }
     needs::check_installed(case.system, &case.environment)?;
+    needs::check_later_programs(&case)?;
     if let Some(claim) = case.missing_claims(|_| true).first() {
         return Err(Failure::Usage(format!(
             "--faults {claim} has no effect on a cluster of {} nodes: increase --nodes",

@@ -159,14 +159,15 @@ fn check_support(case: &TestCase, deployment: &dyn Deployment) -> Result<(), Fai
 fn node_specs(case: &TestCase) -> Vec<NodeSpec> {
     let Some(config) = case.description() else { return Vec::new() };
     let (file, topology) = (&config.description, config.description.topology(case.spec.nodes));
-    let spec = |(node, ready_port): (&TopologyNode, u16)| {
+    let spec = |(at, (node, ready_port)): (usize, (&TopologyNode, u16))| {
         let mut spec = NodeSpec::default();
         spec.image = file.image_of(&node.role, false);
         spec.upgraded_image = file.image_of(&node.role, true);
+        spec.images_by_setting = config.images_by_setting(case.spec.nodes, at);
         spec.ready_port = ready_port;
         spec
     };
-    topology.nodes().iter().zip(config.ready_ports(&topology)).map(spec).collect()
+    topology.nodes().iter().zip(config.ready_ports(&topology)).enumerate().map(spec).collect()
 }
 
 /// Clients who find nothing that a former run has left. Only storage that was there before the run

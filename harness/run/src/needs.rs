@@ -2,9 +2,10 @@
 //! told how.
 
 use harness_case::backends::Selection;
-use harness_case::{CaseDraft, suite};
+use harness_case::{CaseDraft, TestCase, suite};
 use harness_config::exit::Failure;
 use harness_config::system_file::SystemUnderTest;
+use nemesis::scenario::Scenario;
 use std::collections::BTreeMap;
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
@@ -42,6 +43,33 @@ pub fn check_installed(system: SystemUnderTest, environment: &Selection) -> Resu
         find(program, need).map_err(|why| Failure::SetUp(format!("{}: {why}", start.name)))?;
     }
     Ok(())
+}
+
+/// Refuses a run that lacks the program of a later version, which would look like a crash.
+pub fn check_later_programs(case: &TestCase) -> Result<(), Failure> {
+    let is_local = case.environment.backend.uses_local_programs() || case.is_simulated();
+    let Some(config) = case.system.configuration.filter(|_| is_local) else { return Ok(()) };
+    // Files with a role's `upgrade` have always run without that program, unless they upgrade.
+    if config.per_node_settings(1).is_empty() && !case.scenarios().iter().any(Scenario::upgrades) {
+        return Ok(());
+    }
+    for (program, path) in config.later_programs() {
+        let path = path.or_else(|| std::env::var("PATH").ok()).filter(|_| !program.contains('/'));
+        let path = path.unwrap_or_default();
+        // Other placeholders have their values only on the node.
+        let may_exist = |file: PathBuf| {
+            file.to_string_lossy().contains('{') || is_executable(&config.folder.join(file))
+        };
+        if !path.split(':').map(|it| Path::new(it).join(&program)).any(may_exist) {
+            let why = format!("{program}, which a node starts after an upgrade, is not installed");
+            return Err(Failure::SetUp(why));
+        }
+    }
+    Ok(())
+}
+
+fn is_executable(file: &Path) -> bool {
+    file.metadata().is_ok_and(|known| known.is_file() && known.permissions().mode() & 0o111 != 0)
 }
 
 /// What the systems of a suite need.
@@ -116,11 +144,7 @@ fn find(program: &str, need: &Need) -> Result<String, String> {
 
 pub(super) fn on_the_path(program: &str) -> Option<PathBuf> {
     let folders = std::env::var_os("PATH")?;
-    let runs = |file: &PathBuf| {
-        let known = file.metadata();
-        known.is_ok_and(|known| known.is_file() && known.permissions().mode() & 0o111 != 0)
-    };
-    std::env::split_paths(&folders).map(|folder| folder.join(program)).find(runs)
+    std::env::split_paths(&folders).map(|folder| folder.join(program)).find(|it| is_executable(it))
 }
 
 /// The first line that `--version` prints.

@@ -78,6 +78,7 @@ mod slow {
     mod try_system;
     mod tutorial;
     mod untrusted_text;
+    mod upgrades;
     mod user_workload;
     mod value_paths;
     mod value_size;

@@ -45,6 +45,7 @@ pub(crate) use speed::Speed;
 use crate::ledger::{EntryId, Ledger, LedgerError, Undo};
 use crate::machine::Machine;
 use crate::roster::Roster;
+use crate::scenario::settings::ClusterSettings;
 use serde_json::Value;
 use std::ops::{Index, IndexMut};
 use std::panic::AssertUnwindSafe;
@@ -118,6 +119,7 @@ pub(crate) struct ClusterOf<E: ?Sized> {
     last_id: u32,
     pub(crate) ledger: Ledger,
     pub(crate) roster: Roster,
+    pub(crate) settings: ClusterSettings,
     pub(crate) options: EngineOptions,
     pub(crate) membership: MembershipGuard,
     nodes: Vec<Node>,
@@ -220,6 +222,7 @@ impl<E: Environment> ClusterOf<E> {
             last_id,
             ledger,
             roster: Roster::default(),
+            settings: ClusterSettings::default(),
             options,
             membership: MembershipGuard::default(),
             nodes: vec![node; environment.nodes().into()],

@@ -166,17 +166,12 @@ impl Waiting {
             when: step.when.0.clone(),
             waited_ms: cluster.now_ms - self.since_ms,
             hold_ms: step.hold_ms,
-            action: match &step.action {
-                Action::Named(fault, path) if !path.is_empty() => {
-                    format!("{} in {path}", fault.name)
-                }
-                action => format!(
-                    "{}{}{}",
-                    action.leading_words(),
-                    if step.hits_all { " all" } else { "" },
-                    action.keeping()
-                ),
-            },
+            action: format!(
+                "{}{}{}",
+                step.action.leading_words(),
+                if step.hits_all { " all" } else { "" },
+                step.action.keeping()
+            ),
             victim,
         };
         json!({ "trigger": trigger, "length_ms": step.length_ms })

@@ -11,6 +11,7 @@ use super::{CommandRunner, Engine, ServiceReport, Step as FaultStep};
 use crate::cluster::{Cluster, NodeState, Origin, Stage};
 use crate::fault::Victims;
 use crate::registry::{self, FaultType, Hunted};
+use crate::scenario::settings::ClusterSettings;
 use crate::scenario::step::FaultSelector;
 use crate::scenario::{Action, EventStep, Roster, Scenario, Step, StepKind, Target};
 use serde_json::{Value, json};
@@ -124,6 +125,7 @@ impl<E: Environment> Engine<E> {
         let destroys_data = |it: &FaultType| it.may_need_repair && it.hunted == Hunted::Never;
         self.cluster.membership.needs_all_replicas = planned.chain(scripted).any(destroys_data);
         self.scenarios = scenarios.into_iter().map(|it| Progress::new(it, 0)).collect();
+        self.cluster.settings = ClusterSettings::new(&roster);
         (self.cluster.roster, self.cluster.runner) =
             (roster, runner.map(std::panic::AssertUnwindSafe));
     }
@@ -145,6 +147,14 @@ impl<E: Environment> Engine<E> {
         self.cluster.now_ms < self.cluster.outbox.last_change_ms + BURST_AFTER_MS
             || self.timetable.waiting.front().is_some_and(|planned| planned.start_ms <= soon_ms)
             || self.scenarios.iter().any(is_imminent)
+    }
+
+    /// Whether `--faults upgrade` has nodes left. Other faults may have delayed it.
+    #[doc(hidden)]
+    pub fn has_unfinished_upgrade(&self) -> bool {
+        let drawn = self.scenarios.iter().filter(|it| !it.scenario.turns.is_empty());
+        let steps = drawn.flat_map(|it| &it.scenario.steps[it.position..]);
+        steps.filter_map(|it| it.kind.action()).any(|it| it.0.setting_argument().is_some())
     }
 
     /// A violation or the user has ended the main phase, and not its time limit.
@@ -427,8 +437,7 @@ impl Progress {
             self.last_leader =
                 cluster.running_leader().map(|(leader, _)| leader).or(self.last_leader);
         }
-        let is_one_by_one =
-            action.is(FaultType::is_shutdown) || matches!(action, Action::Command(_));
+        let is_one_by_one = action.needs_running_node();
         let nodes = match &self.queue {
             Some(queue) if queue.is_empty() && !is_new && !matches!(action, Action::Exact(..)) => {
                 return Ok(true);
@@ -444,6 +453,7 @@ impl Progress {
         let lacks_room = |node: &NodeId| is_rolling && !cluster.has_room_to_stop(*node);
         let is_ready = |nodes: &&[NodeId]| {
             !takes_processes
+                || action.setting_argument().is_some() && cluster.is_stopped_gracefully(nodes[0])
                 || !nodes.iter().any(|it| is_starting(it) || is_away(it) || lacks_room(it))
         };
         let nodes = nodes.filter(is_ready).map(<[NodeId]>::to_vec);

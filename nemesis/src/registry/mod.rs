@@ -25,6 +25,7 @@ pub(crate) use connections::Connections;
 pub use connections::{name_of_connection_fault, service_faults};
 pub use custom::{CustomFault, FaultContext, FaultResult};
 pub use selection::{DEFAULT, FaultSelection, SelectionError, expand_default};
+pub(crate) use shutdown::{RESTART, STOP, UPGRADE};
 pub(crate) use threads::slow_function;
 #[doc(hidden)]
 pub use threads::{CALL_DELAY_MS_MAX, SLOW_CODE, draw_call_delay_ms};
@@ -44,9 +45,9 @@ use targets_core::seed::Stream;
 
 /// The faults that follow those of the catalogue, which is frozen.
 const TABLE: &[FaultType] = &[
-    shutdown::STOP,
-    shutdown::RESTART,
-    shutdown::UPGRADE,
+    STOP,
+    RESTART,
+    UPGRADE,
     shutdown::DELETE,
     damage::FLIP_BIT,
     damage::TRUNCATE,
@@ -108,7 +109,7 @@ pub struct FaultType {
 pub enum Feature {
     /// Asking a node to shut down.
     GracefulStop,
-    /// Starting the second version of a node.
+    /// Starting a node with another version or setting.
     Upgrade,
     /// Deleting a node, which a controller replaces.
     Deletion,
@@ -154,7 +155,7 @@ type Create = fn(Request<'_>) -> Box<dyn ActiveFault>;
 struct Request<'a> {
     fault: &'static FaultType,
     nodes: Vec<NodeId>,
-    /// The files that it may choose.
+    /// The files that it may choose, or the setting that it changes.
     pattern: &'a str,
     roster: &'a Roster,
     stream: &'a mut Stream,
@@ -270,7 +271,7 @@ impl FaultType {
 
     /// Whether it ends when its nodes are back, and so takes no length.
     pub fn is_rolling(&self) -> bool {
-        self.is_shutdown() && *self != shutdown::STOP
+        self.is_shutdown() && *self != STOP
     }
 
     /// Whether this stored name is its own, or that of a group with it.

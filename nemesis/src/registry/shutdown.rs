@@ -1,11 +1,13 @@
 //! Faults that let a node shut down by itself. Once it is gone, the end of the fault starts it.
 
-use super::{FaultType, Feature, Hunted, Mechanism};
+use super::{FaultType, Feature, Hunted, Mechanism, Request};
 use crate::cluster::{
-    ActiveFault, Cluster, Effect, NodeState, Origin, STOP_WITHIN_MS, Skip, Stage, Turn, action_on,
-    step_evidence,
+    ActiveFault, Cluster, Effect, NodeState, Origin, STOP_WITHIN_MS, Skip, Stage, Step, Turn,
+    action_on, step_evidence,
 };
 use crate::fault::Need;
+use crate::scenario::Action;
+use crate::scenario::settings::Change;
 use serde_json::{Value, json};
 use targets_core::environment::FaultKind;
 use targets_core::links::NodeId;
@@ -19,26 +21,26 @@ const fn shutdown(name: &'static str, feature: Feature, about: &'static str) -> 
         ..FaultType::with_mechanism(
             name,
             about,
-            Mechanism::BuiltIn(|it| Box::new(Shutdown { fault: it.fault, node: it.nodes[0] })),
+            Mechanism::BuiltIn(|it| Box::new(Shutdown::new(&it))),
         )
     }
 }
 
-pub(super) const STOP: FaultType = FaultType {
+pub(crate) const STOP: FaultType = FaultType {
     hunted: Hunted::Never,
     ..shutdown("stop", Feature::GracefulStop, "Shuts a node down gracefully and restarts it later.")
 };
 
-pub(super) const RESTART: FaultType = shutdown(
+pub(crate) const RESTART: FaultType = shutdown(
     "restart",
     Feature::GracefulStop,
     "Shuts a node down gracefully and restarts it at once.",
 );
 
-pub(super) const UPGRADE: FaultType = shutdown(
+pub(crate) const UPGRADE: FaultType = shutdown(
     "upgrade",
     Feature::Upgrade,
-    "Restarts the nodes one at a time with the second version of their role.",
+    "Restarts the nodes one at a time with another version or setting.",
 );
 
 pub(super) const DELETE: FaultType = FaultType {
@@ -51,15 +53,41 @@ pub(super) const DELETE: FaultType = FaultType {
 struct Shutdown {
     fault: &'static FaultType,
     node: NodeId,
+    /// See [`Action::setting_argument`].
+    argument: String,
+    change: Option<Change>,
+    /// Whether another fault keeps the node stopped, and will start it.
+    is_offline: bool,
+}
+
+impl Cluster<'_> {
+    /// Only then is an offline upgrade safe: a system need not support one after a crash.
+    pub(crate) fn is_stopped_gracefully(&self, node: NodeId) -> bool {
+        let NodeState::Dead { by: Some(id) } = self.state(node) else { return false };
+        self.find(id).is_some_and(|it| it.name == STOP.name && it.outcome == Some(Step::Installed))
+    }
 }
 
 impl ActiveFault for Shutdown {
     fn apply(&mut self, cluster: &mut Cluster, id: u32, seen: Value) -> Result<(), Skip> {
-        let Self { fault, node } = *self;
-        let text = format!("{} {node}", fault.name);
+        let Self { fault, node, .. } = *self;
+        let step = Action::Named(fault, self.argument.clone());
+        let text = format!("{} {node}{}", step.leading_words(), step.keeping());
+        let settings = &cluster.settings;
+        let change = step.setting_argument().map(|it| settings.check(settings.resolve(node, it)?));
         let mut action = action_on(FaultKind::Other, &[node]);
         (action.stops_nodes, action.is_gradual) = (true, true);
+        // Stored simulations of a role's `upgrade` have to replay event for event.
+        if cluster.environment.is_in_real_time() || !cluster.roster.settings.is_empty() {
+            action.setting = change.iter().flatten().next().map(|it| settings.describe(*it));
+        }
         cluster.announce(id, &text, &action, step_evidence(&text, seen));
+        self.change = change.transpose().map_err(|it| Skip::without_reason(it.to_string()))?;
+        if self.change.is_some() && cluster.is_stopped_gracefully(node) {
+            self.is_offline = true;
+            cluster[id].pace_itself(Turn::Shutdown, Effect::Command);
+            return self.change_setting(cluster).map_err(Skip::without_reason);
+        }
         if !cluster.has_room_to_stop(node) {
             return Err(Skip::without_reason("more nodes would be down than max-down allows"));
         }
@@ -82,6 +110,11 @@ impl ActiveFault for Shutdown {
 
     fn observe(&mut self, cluster: &mut Cluster, id: u32) -> Result<(), Skip> {
         let node = self.node;
+        if self.is_offline {
+            cluster.report_result(id, Ok(format!("the next start of {node} has the new value")));
+            cluster.finish(id, Step::Healed, "the change is not undone".to_owned(), Value::Null);
+            return Ok(());
+        }
         if let Some(text) = cluster.environment.take_delete_refusal(node) {
             let has_died = cluster.state(node).is_dead();
             let state = if has_died { NodeState::Dead { by: None } } else { NodeState::Up };
@@ -92,10 +125,8 @@ impl ActiveFault for Shutdown {
         }
         let Some(mut ended) = self.await_exit(cluster, id) else { return Ok(()) };
         cluster.gone(node, Some(id));
-        if *self.fault == UPGRADE
-            && let Err(error) = cluster.environment.upgrade(node)
-        {
-            ended = ended.and(Err(error.to_string()));
+        if let Err(why) = self.change_setting(cluster) {
+            ended = ended.and(Err(why));
         }
         (cluster[id].stage, cluster[id].turn) = (Stage::Holding, None);
         cluster[id].effects = vec![Effect::KeepsAway(vec![node])];
@@ -105,6 +136,24 @@ impl ActiveFault for Shutdown {
 }
 
 impl Shutdown {
+    fn new(Request { fault, nodes, pattern, .. }: &Request<'_>) -> Self {
+        let argument = (*pattern).to_owned();
+        Self { fault, node: nodes[0], argument, change: None, is_offline: false }
+    }
+
+    fn change_setting(&self, cluster: &mut Cluster) -> Result<(), String> {
+        let Some(change) = self.change else { return Ok(()) };
+        // Another scenario may have changed other nodes while this one shut down.
+        let change = cluster.settings.check(change).map_err(|error| error.to_string())?;
+        let setting = cluster.settings.describe(change);
+        let changed = match cluster.roster.settings.is_empty() {
+            _ if setting.from == setting.to => Ok(()),
+            true => cluster.environment.upgrade(self.node),
+            false => cluster.environment.change_setting(self.node, &setting.name, &setting.to),
+        };
+        changed.map(|()| cluster.settings.apply(change)).map_err(|error| error.to_string())
+    }
+
     /// How the node has ended, or why that was not graceful; nothing while it may still run.
     fn await_exit(&self, cluster: &mut Cluster, id: u32) -> Option<Result<String, String>> {
         let (node, mut within_ms) = (self.node, STOP_WITHIN_MS);

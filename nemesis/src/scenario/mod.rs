@@ -12,10 +12,13 @@
 
 mod describe;
 pub(crate) mod directed;
+mod feasibility;
 mod parameters;
 mod parse;
 mod print;
 mod schedule;
+#[doc(hidden)]
+pub mod settings;
 #[doc(hidden)]
 pub mod step;
 

@@ -7,6 +7,7 @@
 //!   NAME [for DURATION] as JSON             end
 //!   audit quorum [or skip]                  audit quiet [for DURATION]          audit restart
 //!   slow "FUNCTION" by DURATION [on TARGET] [for DURATION]
+//!   restart [TARGET] with SETTING VALUE
 //!   flip-bit|truncate TARGET [in PATH] [for DURATION]
 //! ```
 
@@ -14,6 +15,7 @@ mod event;
 mod parameters;
 mod service;
 
+use super::settings::{ChangeError, ClusterSettings};
 use super::step::FaultSelector;
 use super::{Action, Audit, Relative, Roster, Scenario, Step, StepKind, Target, implicit_target};
 use crate::catalogue;
@@ -271,7 +273,11 @@ impl<'a> Words<'a> {
             (Action::Command(name), "" | "for") => {
                 default_target(name, self.roster).map_err(|why| self.error(self.peek(), why))?
             }
-            (Action::Named(fault, _), "" | "for") => implicit_target(fault, self.roster),
+            (Action::Named(fault, _), _)
+                if ["", "for"].contains(&self.peek()) || self.is_at_setting() =>
+            {
+                implicit_target(fault, self.roster)
+            }
             (Action::Wipe | Action::Slow { .. }, "" | "for") => {
                 Target::OneOf(self.roster.victims())
             }
@@ -290,6 +296,7 @@ impl<'a> Words<'a> {
         }
         self.file_pattern(&mut action)?;
         self.survivors(&mut action)?;
+        self.setting(&mut action)?;
         check(&action, &target, self.roster).map_err(|why| self.error(name, why))?;
         let length_ms = self.length_ms(&action)?;
         Ok(StepKind::Inject { action, target, length_ms })
@@ -306,6 +313,26 @@ impl<'a> Words<'a> {
             }
         }
         Ok(())
+    }
+
+    /// A node may be called `with`.
+    fn is_at_setting(&self) -> bool {
+        self.peek() == "with" && !self.is_name("with")
+    }
+
+    fn setting(&mut self, action: &mut Action) -> Parsed<()> {
+        if action.is(|it| *it == registry::RESTART) && self.take(&["with"]) {
+            let (name, value) = (self.next(), self.next());
+            if value.is_empty() {
+                return Err(self.error(value, "expected a setting of [vary] and its value"));
+            }
+            *action = Action::Named(&registry::UPGRADE, format!("{name} {value}"));
+        }
+        Ok(())
+    }
+
+    fn is_after_nodes(&self) -> bool {
+        AFTER_NODES.contains(&self.peek()) || self.is_at_setting()
     }
 
     fn survivors(&mut self, action: &mut Action) -> Parsed<()> {
@@ -427,7 +454,7 @@ impl<'a> Words<'a> {
             "node" if !self.is_name("node") && self.take(&["node"]) => {
                 Target::OneOf(self.roster.victims())
             }
-            word if is_one && AFTER_NODES.contains(&word) => Target::OneOf(self.roster.victims()),
+            _ if is_one && self.is_after_nodes() => Target::OneOf(self.roster.victims()),
             _ if is_one => Target::OneOf(self.nodes()?),
             _ => Target::Nodes(self.nodes()?),
         })
@@ -436,7 +463,7 @@ impl<'a> Words<'a> {
     /// Names of nodes and roles.
     fn nodes(&mut self) -> Parsed<Vec<NodeId>> {
         let mut nodes = Vec::new();
-        while nodes.is_empty() || !AFTER_NODES.contains(&self.peek()) {
+        while nodes.is_empty() || !self.is_after_nodes() {
             let name = self.next();
             let named = NodeId::select(&self.roster.labels, name);
             if name.is_empty() {
@@ -476,6 +503,12 @@ pub(super) fn check(action: &Action, target: &Target, roster: &Roster) -> Result
         Target::Relative(_) if action.is(FaultType::damages_files) => (victims.len(), &victims),
         Target::Relative(_) => (1, &victims),
     };
+    if let Some(argument) = action.setting_argument() {
+        let settings = ClusterSettings::new(roster);
+        for node in possible {
+            settings.resolve(*node, argument).map_err(|error| error.to_string())?;
+        }
+    }
     match action {
         _ if action.stops_node() && possible.iter().any(|it| roster.mocks.contains(it)) => {
             Err("a mock is never stopped, because it would forget its calls".to_owned())
@@ -484,7 +517,7 @@ pub(super) fn check(action: &Action, target: &Target, roster: &Roster) -> Result
             && (possible.is_empty()
                 || possible.iter().any(|it| !roster.upgradable.contains(it))) =>
         {
-            Err("only nodes of a role that has `upgrade` can be upgraded".to_owned())
+            Err(ChangeError::NoPath.to_string())
         }
         Action::Named(fault, _)
             if action.uses(Feature::Membership)

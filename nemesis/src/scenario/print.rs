@@ -21,9 +21,7 @@ impl StepKind {
                 words.unwrap_or_else(|| format!("{name}{length} as {json}  # {fault}"))
             }
             Self::Inject { action, target, length_ms } => {
-                print_fault(action, target, roster)
-                    + &print_details(action)
-                    + &print_length(*length_ms)
+                print_fault(action, target, roster) + &action.keeping() + &print_length(*length_ms)
             }
             Self::Wait { ms } => format!("wait {}", seconds(*ms)),
             Self::At { ms } => format!("at {}", seconds(*ms)),
@@ -105,7 +103,9 @@ fn print_target(target: &Target, roster: &Roster) -> String {
 
 fn print_verb(action: &Action) -> String {
     match action {
-        Action::Named(fault, _) => display_name(fault.name).to_owned(),
+        Action::Named(fault, _) if action.setting_argument().is_none() => {
+            display_name(fault.name).to_owned()
+        }
         _ => action.leading_words(),
     }
 }
@@ -132,14 +132,6 @@ fn print_fault(action: &Action, target: &Target, roster: &Roster) -> String {
             format!("{verb} on {nodes}")
         }
         _ => format!("{verb} {nodes}"),
-    }
-}
-
-/// The words of an action that follow its target.
-fn print_details(action: &Action) -> String {
-    match action {
-        Action::Named(_, path) if !path.is_empty() => format!(" in {path}"),
-        _ => action.keeping(),
     }
 }
 
@@ -218,7 +210,7 @@ fn print_reaction(step: &EventStep) -> String {
         text_if(step.hold_ms > 0, &format!("hold {}ms then ", step.hold_ms)),
         &print_verb(&step.action),
         text_if(step.hits_all, " all"),
-        &print_details(&step.action),
+        &step.action.keeping(),
         &print_length(step.length_ms),
     ]
     .concat()

@@ -3,14 +3,15 @@
 //! with the rhythm of a plan.
 
 use super::parse::{check, default_target, is_free_name, target};
+use super::settings::ClusterSettings;
 use super::{Action, Roster, Scenario, Step, StepKind, Target, implicit_target};
 use crate::catalogue::Class;
 use crate::plan::{MIN_MAIN_PHASE_MS, PlanError, PlanOptions, windows};
-use crate::registry::{self, FaultSelection, FaultType, Feature};
+use crate::registry::{self, FaultSelection, FaultType, Feature, UPGRADE};
 use crate::smaller::may_be_wiped;
 use std::collections::{BTreeMap, BTreeSet};
 use targets_core::links::NodeId;
-use targets_core::seed::Seed;
+use targets_core::seed::{Seed, Stream};
 
 /// Whether this name after `--faults` is for [`schedule`], and not for a plan.
 pub fn is_scheduled_as_scenario(name: &str, roster: &Roster) -> bool {
@@ -61,6 +62,15 @@ pub fn schedule(
     }
     let draw = |(group, (class, mut faults)): (String, (Class, Vec<(String, Step)>))| {
         let mut stream = seed.stream(&format!("scenario {group}"));
+        // Stored simulations of a role's `upgrade` replay only with a single step.
+        if group == UPGRADE.name && (roster.fits_every_value || !roster.settings.is_empty()) {
+            let mut requested = selection.requested().iter().filter_map(|it| it.split('@').next());
+            let changes_members = requested.any(|name| {
+                registry::members(name).any(|it| it.feature == Some(Feature::Membership))
+            });
+            let steps = gradual_upgrade(roster, main_phase_ms, changes_members, &mut stream);
+            return Scenario { steps, turns: faults, ..Scenario::default() };
+        }
         let mut windows = windows(class, main_phase_ms, options, &mut stream);
         let actions = || faults.iter().filter_map(|(_, step)| Some(step.action()?.0));
         // A node is upgraded only once, so the upgrade has to finish.
@@ -96,6 +106,31 @@ pub fn schedule(
         Scenario { steps, latest_fault_ms, required_steps, turns: faults }
     };
     Ok(classes.into_iter().map(draw).collect())
+}
+
+/// Takes the nodes to their last version in random order, with some rollbacks. The changes are
+/// spread from 10 % to 80 % of the main phase, so that the cluster is mixed for most of it.
+fn gradual_upgrade(
+    roster: &Roster,
+    main_phase_ms: u64,
+    changes_members: bool,
+    stream: &mut Stream,
+) -> Vec<Step> {
+    let (mut settings, mut groups) = (ClusterSettings::new(roster), Vec::<Vec<_>>::new());
+    let detours_until = settings.remaining_changes();
+    while let Some(change) = settings.draw(stream, groups.len() < detours_until) {
+        match groups.last_mut().filter(|_| changes_members && settings.has_last_old_node()) {
+            Some(group) => group.push(settings.step(change)),
+            None => groups.push(vec![settings.step(change)]),
+        }
+        settings.apply(change);
+    }
+    let last = groups.len().saturating_sub(1) as u64;
+    let kinds = (0..).zip(groups).flat_map(|(turn, group): (u64, _)| {
+        let percent = (70 * turn).checked_div(last).map_or(50, |it| 10 + it);
+        [StepKind::At { ms: main_phase_ms * percent / 100 }].into_iter().chain(group)
+    });
+    kinds.map(|kind| Step { text: kind.print(roster), kind }).collect()
 }
 
 /// Moves one turn of each value to the front, and returns the number of values.
@@ -155,7 +190,12 @@ impl Scheduler<'_> {
             (Action::Named(fault, _), None) => implicit_target(fault, roster),
             (_, None) => default_target(name, roster)?,
         };
-        check(&action, &target, roster)?;
+        // Without a target, `upgrade` also changes the settings that are not versions.
+        if action.setting_argument().is_none() || on.is_some() || roster.settings.is_empty() {
+            check(&action, &target, roster)?;
+        } else if ClusterSettings::new(roster).remaining_changes() == 0 {
+            return Err("the nodes begin with their last version".to_owned());
+        }
         let text = match (&target, on) {
             (Target::OneOf(nodes), _) if action.is(FaultType::damages_files) => {
                 format!("{name} {}", roster.labels[usize::from(nodes[0].0)].name)

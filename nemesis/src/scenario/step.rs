@@ -106,7 +106,7 @@ pub enum Action {
     PowerOff(Option<Survivors>),
     Wipe,
     /// A fault of the registry, drawn as if the target were the whole cluster. If it damages a
-    /// file, the pattern says which ones it may choose.
+    /// file, the pattern says which ones it may choose. See also [`Self::setting_argument`].
     Named(&'static FaultType, String),
     Command(String),
     /// A fault with all its parameters, which needs no target.
@@ -208,6 +208,19 @@ impl Action {
         Self::Named(fault, String::new())
     }
 
+    /// If it changes a setting: `NAME VALUE`, or nothing for the next version.
+    pub fn setting_argument(&self) -> Option<&str> {
+        match self {
+            Self::Named(fault, argument) if **fault == registry::UPGRADE => Some(argument),
+            _ => None,
+        }
+    }
+
+    /// Whether it takes its nodes one at a time, and waits for each to run.
+    pub(crate) fn needs_running_node(&self) -> bool {
+        self.is(FaultType::is_shutdown) || matches!(self, Self::Command(_))
+    }
+
     pub fn as_verb(&self) -> Option<&'static Verb> {
         match self {
             Self::Isolate(_) => Some(&Verb::ISOLATE),
@@ -240,6 +253,7 @@ impl Action {
     pub fn leading_words(&self) -> String {
         match self {
             Self::Slow { function, delay_ms } => format!("slow \"{function}\" by {delay_ms}ms"),
+            _ if self.setting_argument().is_some_and(|it| !it.is_empty()) => "restart".to_owned(),
             _ => self.verb().to_owned(),
         }
     }
@@ -248,6 +262,10 @@ impl Action {
     pub fn keeping(&self) -> String {
         match self {
             Self::PowerOff(Some(survivors)) => format!(" keeping {survivors}"),
+            Self::Named(fault, path) if fault.damages_files() && !path.is_empty() => {
+                format!(" in {path}")
+            }
+            Self::Named(_, setting) if !setting.is_empty() => format!(" with {setting}"),
             _ => String::new(),
         }
     }

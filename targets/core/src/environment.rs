@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 
 // What the nemesis records of a fault.
-pub use checkers_core::history::fault_action::{FaultAction, FaultKind};
+pub use checkers_core::history::fault_action::{FaultAction, FaultKind, SettingChange};
 pub use checkers_core::history::model::{Exit, adapter};
 pub use checkers_core::reason::Reason;
 
@@ -365,14 +365,24 @@ pub trait Environment: Send {
 
     /// Makes a node that does not run start as `[membership]` says from now on.
     fn mark_rejoined(&mut self, node: NodeId) -> Result<(), EnvironmentError> {
-        let _ = node;
-        Err(unsupported("adding a node again"))
+        self.change_setting(node, crate::node_settings::REJOINED, "")
     }
 
     /// Makes a node that does not run start as its second version from now on.
     fn upgrade(&mut self, node: NodeId) -> Result<(), EnvironmentError> {
-        let _ = node;
-        Err(unsupported("upgrading a node"))
+        self.change_setting(node, crate::node_settings::UPGRADED, "")
+    }
+
+    /// Makes a node that does not run start with this value of a setting from now on.
+    #[doc(hidden)]
+    fn change_setting(
+        &mut self,
+        node: NodeId,
+        name: &str,
+        value: &str,
+    ) -> Result<(), EnvironmentError> {
+        let _ = (node, name, value);
+        Err(unsupported("changing how a node starts"))
     }
 
     /// Empties the disk of a node that does not run: it returns under its name and knows nothing.

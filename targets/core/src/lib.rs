@@ -38,6 +38,7 @@ pub mod masking_client;
 pub mod node;
 pub mod node_clock;
 pub mod node_names;
+pub mod node_settings;
 pub mod persistence;
 pub mod program_output;
 pub mod protocol;

@@ -14,6 +14,7 @@
 //!   greeting      the first requests                 simulated_clients   its clients there
 //!   membership    leaving and joining                node_counts   `nodes` as a list
 //!   effects       the table `[effects]`              queries       listings and invariants
+//!   per_node      versions and settings that differ between nodes
 //!   assertions    what the Antithesis SDKs report from nodes and test commands
 //!   versions      asks the nodes for their versions  test_commands runs them in containers
 //!   maelstrom     nodes that speak Maelstrom's protocol; workload: what these serve
@@ -34,6 +35,7 @@ mod node_counts;
 mod node_probe;
 mod operator;
 mod pages;
+mod per_node;
 mod queries;
 mod service_assertions;
 mod settings;
@@ -65,6 +67,7 @@ pub use targets_clients::roles::{Role, Topology, TopologyNode, Upgrade};
 pub use targets_clients::seat::CONFIG_DIRECTORY;
 pub use targets_clients::workload::Workload;
 
+use per_node::StartTemplate;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use std::collections::BTreeMap;
@@ -78,6 +81,7 @@ use targets_core::interfaces::Interface;
 use targets_core::markers::MarkingClient;
 use targets_core::masking_client::MaskingClient;
 use targets_core::node::{NodeConfig, NodeError};
+use targets_core::node_settings::SETTINGS_VARIABLE;
 use targets_core::remote_client::Language;
 use targets_core::secrets;
 use targets_core::simulation::Simulation;
@@ -114,6 +118,8 @@ pub struct SystemConfig {
     /// The description and the templates as they are written, if they have settings that vary.
     #[serde(skip)]
     written: Option<Box<(SystemFile, BTreeMap<String, String>)>>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    start_template: Option<Box<StartTemplate>>,
 }
 
 /// The largest template of a configuration file.
@@ -145,6 +151,9 @@ impl SystemConfig {
             marks_values: false,
             sql: SqlForms::default(),
             node_counts: Vec::new(),
+            start_template: written
+                .as_ref()
+                .and_then(|it| StartTemplate::new(it, &BTreeMap::new())),
             written,
         }
     }
@@ -168,6 +177,7 @@ impl SystemConfig {
             sql: self.sql.clone(),
             node_counts: self.node_counts.clone(),
             written: self.written.clone(),
+            start_template: self.written.as_ref().and_then(|it| StartTemplate::new(it, chosen)),
             ..Self::new(self.folder.clone(), description.with_settings(chosen))
         }
     }
@@ -228,7 +238,8 @@ impl SystemConfig {
     /// Sets the number of nodes of a role, under every setting of `[vary]`.
     pub fn set_role_count(&mut self, role: &str, count: u8) {
         let written = self.written.as_mut().map(|written| &mut written.0);
-        for file in written.into_iter().chain([&mut self.description]) {
+        let template = self.start_template.as_mut().map(|template| &mut template.file);
+        for file in written.into_iter().chain(template).chain([&mut self.description]) {
             file.roles.entry(role.to_owned()).and_modify(|role| role.count = Some(count));
         }
     }
@@ -242,6 +253,9 @@ impl SystemConfig {
             targets_clients::seat::files_in(text).map(str::to_owned).collect::<Vec<_>>()
         };
         let mut paths = named(&serde_json::to_string(&self.description).unwrap_or_default());
+        for (.., variant) in self.variants() {
+            paths.extend(named(&serde_json::to_string(&variant.description).unwrap_or_default()));
+        }
         while let Some(path) = paths.pop() {
             if self.files.contains_key(&path) {
                 continue;
@@ -259,6 +273,9 @@ impl SystemConfig {
             self.description.check_template(&path, &text)?;
             paths.extend(named(&text));
             self.files.insert(path, text);
+        }
+        if let Some(written) = &self.written {
+            self.start_template = StartTemplate::new(written, &BTreeMap::new());
         }
         Ok(())
     }
@@ -294,6 +311,7 @@ impl SystemConfig {
         }
         self.description.check()?;
         self.check_node_counts()?;
+        self.check_per_node_settings()?;
         let driver = self.description.driver()?;
         let addresses = driver.addresses(&self.description.direct_client());
         addresses.iter().try_for_each(|address| driver.check_address(address))
@@ -347,7 +365,9 @@ pub fn run(file: &Path, config: &NodeConfig) -> Result<(), NodeError> {
         path: file.to_owned(),
         reason: error.to_string(),
     };
-    let configuration = read.map_err(refuse)?;
+    let settings = std::env::var(SETTINGS_VARIABLE).ok().map(|it| serde_json::from_str(&it));
+    let settings = settings.transpose().map_err(refuse)?.unwrap_or_default();
+    let configuration = read.map_err(refuse)?.of_node(&settings);
     let system = &configuration.description.system;
     Err(match system.speaks {
         Some(Speaks::Maelstrom) => targets_clients::maelstrom::become_node(
@@ -356,7 +376,7 @@ pub fn run(file: &Path, config: &NodeConfig) -> Result<(), NodeError> {
             system,
             (&configuration.folder, &configuration.files),
         ),
-        None => start::become_node(file, config, &configuration),
+        None => start::become_node(file, config, &configuration, &settings),
     })
 }
 

@@ -13,10 +13,11 @@ use targets_clients::template::escape_foreign_braces;
 use targets_clients::workload::Workload;
 use targets_core::environment::Capabilities;
 use targets_core::links::LinkMatrix;
+use targets_core::node_settings::NodeSettings;
 use targets_core::simulation::Simulation;
 use targets_core::system::SimulationSpec;
 use targets_linux::namespace::address;
-use targets_tracer::servers::{self, Launches, Lines, ServerWorld, Transport};
+use targets_tracer::servers::{self, Launcher, Launches, Lines, ServerWorld, Transport};
 use targets_tracer::virtual_time::{ASSERTIONS, DATA_DIRECTORY, Launch, ProcessSpec};
 
 /// Any other variable of the user's shell would make a replay depend on that shell.
@@ -95,7 +96,7 @@ impl SystemConfig {
         lines: Option<Lines>,
     ) -> Result<Launches, Box<dyn Error>> {
         let (file, topology) = (&self.description, self.description.topology(spec.nodes));
-        let (labels, addresses) = (topology.labels(), server_addresses(spec.nodes));
+        let labels = topology.labels();
         let names = labels.iter().map(|label| label.name.clone()).chain(["clients".to_owned()]);
         let hosts: Vec<_> =
             LinkMatrix::clear(spec.nodes).endpoints().map(address).zip(names).collect();
@@ -106,30 +107,15 @@ impl SystemConfig {
             logs_stdout,
             ..Launch::default()
         };
-        let mut nodes = Vec::new();
-        for (me, node) in topology.nodes().iter().enumerate() {
-            let seat = Seat { labels: &labels, ..Seat::new(me, &addresses) };
-            let launch = |is_upgraded, has_rejoined| {
-                let roles = file.roles_on(node).map(|(_, role)| {
-                    (file.start_of(role, is_upgraded, has_rejoined), role.user.as_deref())
-                });
-                let mut launch =
-                    self.launch(seat, &Vec::from_iter(roles), &base(me, lines.is_none()))?;
-                if file.uses_stdio(&node.role) {
-                    let wrapper = ["/proc/self/exe", STDIO_NODE_FLAG].map(String::from);
-                    launch.processes[0].words.splice(..0, wrapper);
-                }
-                Ok::<_, Box<dyn Error>>(launch)
-            };
-            nodes.push([
-                [launch(false, false)?, launch(false, true)?],
-                [launch(true, false)?, launch(true, true)?],
-            ]);
-        }
+        let bases = Vec::from_iter((0..labels.len()).map(|me| base(me, lines.is_none())));
+        let launcher = Box::new(NodeLauncher { config: self.clone(), bases });
+        let nodes = (0..labels.len()).map(|me| launcher.launch(me, &NodeSettings::new()));
+        let nodes = nodes.collect::<Result<Vec<_>, _>>()?;
         let start_order = topology.start_order();
         if let Some(lines) = lines {
             return Ok(Launches {
                 nodes,
+                launcher,
                 start_order,
                 transport: Transport::Lines(lines),
                 leader_log: None,
@@ -148,7 +134,13 @@ impl SystemConfig {
         let probe = file.leader.clone().unwrap_or_default();
         let pattern = probe.log.map(|pattern| regex::Regex::new(&pattern)).transpose()?;
         let leader_log = pattern.map(|pattern| (pattern, topology.select(probe.on.as_deref())));
-        Ok(Launches { nodes, start_order, transport: Transport::Tcp(clients), leader_log })
+        Ok(Launches {
+            nodes,
+            launcher,
+            start_order,
+            transport: Transport::Tcp(clients),
+            leader_log,
+        })
     }
 
     /// A node with one process for each of `starts`, which may name a user.
@@ -191,6 +183,32 @@ impl SystemConfig {
             directory: self.folder.canonicalize()?.to_string_lossy().into_owned(),
             environment: variables.iter().map(|(name, value)| format!("{name}={value}")).collect(),
         })
+    }
+}
+
+#[derive(Debug)]
+struct NodeLauncher {
+    config: SystemConfig,
+    /// Each node without its processes and files.
+    bases: Vec<Launch>,
+}
+
+impl Launcher for NodeLauncher {
+    fn launch(&self, me: usize, settings: &NodeSettings) -> Result<Launch, Box<dyn Error>> {
+        let (config, count) = (self.config.of_node(settings), self.bases.len() as u8);
+        let (file, topology) = (&config.description, config.description.topology(count));
+        let (labels, addresses) = (topology.labels(), server_addresses(count));
+        let (node, seat) =
+            (&topology.nodes()[me], Seat { labels: &labels, ..Seat::new(me, &addresses) });
+        let roles = file
+            .roles_on(node)
+            .map(|(_, role)| (file.start_of(role, settings), role.user.as_deref()));
+        let mut launch = config.launch(seat, &Vec::from_iter(roles), &self.bases[me])?;
+        if file.uses_stdio(&node.role) {
+            let wrapper = ["/proc/self/exe", STDIO_NODE_FLAG].map(String::from);
+            launch.processes[0].words.splice(..0, wrapper);
+        }
+        Ok(launch)
     }
 }
 

@@ -29,8 +29,8 @@ use targets_clients::roles::{Role, Topology, TopologyNode};
 use targets_clients::seat::Seat;
 use targets_core::links::NodeId;
 use targets_core::node::{NodeConfig, NodeError, Status};
+use targets_core::node_settings::NodeSettings;
 use targets_linux::cluster::NODE_PORT;
-use targets_linux::cluster::process::{REJOINED, UPGRADED};
 use targets_linux::sys::{exit_now, leave_behind};
 
 /// How often it is asked whether a node is ready.
@@ -47,6 +47,7 @@ pub(super) fn become_node(
     file: &Path,
     node: &NodeConfig,
     configuration: &SystemConfig,
+    settings: &NodeSettings,
 ) -> NodeError {
     let refuse = |reason: String| NodeError::Config { path: file.to_owned(), reason };
     let SystemConfig { folder, description, ready_headers, files, .. } = configuration;
@@ -57,11 +58,9 @@ pub(super) fn become_node(
         let seat = Seat { data: &data, labels: &labels, ..Seat::new(me, &node.nodes) };
         write_files(files, seat)?;
         let own = &topology.nodes()[me];
-        let is_upgraded = std::env::var_os(UPGRADED).is_some();
-        let has_rejoined = std::env::var_os(REJOINED).is_some();
         let (mut commands, mut asked) = (Vec::new(), Vec::new());
         for (name, role) in description.roles_on(own) {
-            let start = description.start_of(role, is_upgraded, has_rejoined);
+            let start = description.start_of(role, settings);
             commands.push((name.clone(), command(&start, role, folder, seat)?));
             asked.extend(question(description, role, seat)?);
         }

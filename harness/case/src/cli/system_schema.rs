@@ -57,7 +57,7 @@ pub fn schema() -> Value {
         ("workload", &types.workload(), "Custom operations and checker"),
         ("effects", &types.effects(), "How to list the submitted values that took effect"),
         ("test", &types.test(), "Default flags for tribunal run"),
-        ("vary", &named(&json!({ "type": "array" })), "The values of each {vary:NAME}"),
+        ("vary", &named(&json!({ "type": ["array", "object"] })), "The values of each {vary:NAME}"),
         ("checks", &types.checks(), "Settings for the built-in checks"),
     ]);
     schema["$schema"] = "http://json-schema.org/draft-07/schema#".into();

@@ -65,7 +65,7 @@ struct Signals {
     needs_more_time: AtomicBool,
     is_in_outage: AtomicBool,
     is_auditing: AtomicBool,
-    makes_up_for_boots: AtomicBool,
+    is_behind_schedule: AtomicBool,
     is_quiet: AtomicBool,
     service: Mutex<Option<ServiceReport>>,
 }
@@ -132,7 +132,7 @@ impl NemesisThread {
         let is_set = |signal: &AtomicBool| signal.load(Ordering::Relaxed) && !self.is_ended();
         match overtime {
             Overtime::UnfinishedStep => {
-                self.is_auditing() || is_set(&self.signals.makes_up_for_boots)
+                self.is_auditing() || is_set(&self.signals.is_behind_schedule)
             }
             Overtime::UntriedFaults => is_set(&self.signals.needs_more_time),
         }
@@ -314,7 +314,8 @@ fn follow<E: Environment>(
             let _ = requests.remove(&number).map(|answer| answer.send((result, engine.status())));
         }
         signals.needs_more_time.store(engine.needs_more_time(), Ordering::Relaxed);
-        signals.makes_up_for_boots.store(engine.makes_up_for_boots(), Ordering::Relaxed);
+        let is_behind = engine.makes_up_for_boots() || engine.has_unfinished_upgrade();
+        signals.is_behind_schedule.store(is_behind, Ordering::Relaxed);
         signals.is_auditing.store(engine.is_auditing(), Ordering::Relaxed);
         signals.is_quiet.store(engine.is_quiet(), Ordering::Relaxed);
         signals.is_ended.store(engine.is_ended(), Ordering::Relaxed);

@@ -55,7 +55,7 @@ impl Effect {
             Self::CorruptPackets => "packets were corrupted",
             Self::ClockSkew => "a clock was skewed",
             Self::MembershipChange => "the membership changed",
-            Self::Upgrade => "a node was upgraded",
+            Self::Upgrade => "a node's version or settings changed",
             Self::Custom(name) => return format!("the fault {name} was applied"),
         })
     }

@@ -22,6 +22,8 @@ pub(crate) fn with_relative_target(
             Action::Isolate(None)
         }
         (Action::Isolate(Some(_)), _) => return None,
+        // Nodes with different versions are not equal: `a follower` could be one node twice.
+        _ if action.setting_argument().is_some() => return None,
         (_, Target::Nodes(_) | Target::Follower)
             if action.as_verb().is_some()
                 || action.is(FaultType::is_shutdown)

@@ -3,6 +3,7 @@
 use super::profile::Profile;
 use nemesis::fault::Need;
 use nemesis::registry::{self, FaultType, Feature, Verb};
+use nemesis::scenario::settings::ClusterSettings;
 use nemesis::scenario::step::{Action, EventStep, Relative, StepKind, Target};
 use nemesis::scenario::{Audit, Roster};
 use std::collections::BTreeSet;
@@ -22,7 +23,9 @@ pub(crate) struct FaultAdmission<'a> {
     active_classes: BTreeSet<String>,
     /// Whether a node is away, of a cluster that need not survive the loss of two.
     is_at_quorum_limit: bool,
-    has_upgraded: bool,
+    pub(crate) settings: ClusterSettings,
+    /// Whether a member may be outside the cluster.
+    is_changing_members: bool,
     /// The only node that may lose data.
     damaged: Option<Target>,
 }
@@ -64,7 +67,7 @@ impl Profile {
     /// The same for each step of a scenario, none of which may add to an earlier one beyond the
     /// limits of a quorum.
     pub(crate) fn permits_in_turn(&self, steps: &[StepKind], roster: &Roster) -> bool {
-        let mut admission = FaultAdmission::new(self);
+        let mut admission = FaultAdmission::new(self, roster);
         steps.iter().all(|step| {
             if *step == StepKind::Heal {
                 admission.heal();
@@ -75,12 +78,13 @@ impl Profile {
 }
 
 impl<'a> FaultAdmission<'a> {
-    pub(crate) fn new(profile: &'a Profile) -> Self {
+    pub(crate) fn new(profile: &'a Profile, roster: &Roster) -> Self {
         Self {
             profile,
             active_classes: BTreeSet::new(),
             is_at_quorum_limit: false,
-            has_upgraded: false,
+            settings: ClusterSettings::new(roster),
+            is_changing_members: false,
             damaged: None,
         }
     }
@@ -88,6 +92,7 @@ impl<'a> FaultAdmission<'a> {
     /// Says whether a node has to catch up before the next fault.
     pub(crate) fn heal(&mut self) -> bool {
         self.active_classes.clear();
+        self.is_changing_members = false;
         std::mem::take(&mut self.is_at_quorum_limit)
     }
 
@@ -106,7 +111,16 @@ impl<'a> FaultAdmission<'a> {
             action.fault_type().filter(|_| action.as_verb().is_none()).map_or(0, |it| it.min_nodes);
         require(usize::from(min_nodes) <= roster.victims().len())?;
         let is_upgrade = action.uses(Feature::Upgrade);
-        require(!(is_upgrade && self.has_upgraded))?;
+        // Later changes can keep to the path only if the nodes of this one are known.
+        let settings = match (action.setting_argument(), step) {
+            (None, _) => None,
+            (Some(argument), StepKind::Inject { target: Target::Nodes(nodes), .. }) => {
+                Some(self.settings.after(nodes, argument).map_err(|_| Refusal::NotAllowed)?)
+            }
+            _ => return Err(Refusal::NotAllowed),
+        };
+        let changes_members = action.uses(Feature::Membership);
+        require(!(changes_members && self.settings.has_last_old_node()))?;
         if destroys_data(action) {
             let is_named = matches!(target, Target::Nodes(nodes) if nodes.len() == 1);
             require(is_named && self.damaged.as_ref().is_none_or(|it| it == target))?;
@@ -141,12 +155,16 @@ impl<'a> FaultAdmission<'a> {
                     && (!adds_up || is_interception || action.is(FaultType::is_shutdown)),
         )?;
         if is_limited && self.is_at_quorum_limit
+            || is_upgrade && self.is_changing_members
             || adds_up && !self.active_classes.insert(class.to_owned())
         {
             return Err(Refusal::UntilHealed);
         }
         self.is_at_quorum_limit |= is_limited;
-        self.has_upgraded |= is_upgrade;
+        self.is_changing_members |= changes_members;
+        if let Some(settings) = settings {
+            self.settings = settings;
+        }
         if destroys_data(action) {
             self.damaged = Some(target.clone());
         }

@@ -159,6 +159,8 @@ impl<'a> Words<'a> {
         if step.while_starting && step.action.is(FaultType::is_shutdown) {
             return Err(self.error(name, format!("{name} needs a node that is ready; use kill")));
         }
+        self.take(&["it"]);
+        self.setting(&mut step.action)?;
         if step.action.uses(Feature::Upgrade) && step.target == Target::OneOf(self.roster.victims())
         {
             step.target = Target::OneOf(self.roster.upgradable.clone());
@@ -170,7 +172,6 @@ impl<'a> Words<'a> {
             one => one.clone(),
         };
         check(&step.action, &victims, self.roster).map_err(|why| self.error(name, why))?;
-        self.take(&["it"]);
         step.hits_all = matches!(step.action, Action::Kill | Action::Pause | Action::PowerOff(_))
             && self.take(&["all"]);
         self.file_pattern(&mut step.action)?;

@@ -588,12 +588,13 @@ impl Environment for RealCluster {
         self.stopping.remove(&node)?
     }
 
-    fn mark_rejoined(&mut self, node: NodeId) -> Result<(), EnvironmentError> {
-        self.node(node)?.mark_rejoined()
-    }
-
-    fn upgrade(&mut self, node: NodeId) -> Result<(), EnvironmentError> {
-        self.node(node)?.upgrade()
+    fn change_setting(
+        &mut self,
+        node: NodeId,
+        name: &str,
+        value: &str,
+    ) -> Result<(), EnvironmentError> {
+        self.node(node)?.change_setting(name, value)
     }
 
     fn wipe(&mut self, node: NodeId) -> Result<(), EnvironmentError> {

@@ -37,6 +37,7 @@ use targets_core::child_exits::ChildExit;
 use targets_core::environment::{Clock, Disk, EnvironmentError, NodeEvent, ProcessSeen};
 use targets_core::links::NodeId;
 use targets_core::node::LOSES_POWER;
+use targets_core::node_settings::{NodeSettings, SETTINGS_VARIABLE, settings_variable};
 use targets_core::persistence::Survivors;
 use targets_core::threads;
 
@@ -52,12 +53,6 @@ pub struct Program {
     pub args: Vec<OsString>,
     pub environment: Vec<(OsString, OsString)>,
 }
-
-/// The environment variable that tells a node to start as its second version.
-pub const UPGRADED: &str = "TRIBUNAL_UPGRADED";
-
-/// The environment variable that tells a node that it has left the cluster and was added again.
-pub const REJOINED: &str = "TRIBUNAL_REJOINED";
 
 /// Why a node cannot be slowed down.
 pub const NO_PACE: &str = "a CPU limit can be set only on containers that the run creates";
@@ -118,16 +113,10 @@ pub trait Place: std::fmt::Debug + Send {
         None
     }
 
-    /// Lets the node start as its second version from now on.
-    fn upgrade(&mut self) -> Result<(), EnvironmentError> {
-        let reason = "the run does not control which program this node runs".to_owned();
-        Err(EnvironmentError::Unsupported { what: "upgrading a node", reason })
-    }
-
-    /// Lets the node start as `[membership]` says from now on.
-    fn mark_rejoined(&mut self) -> Result<(), EnvironmentError> {
+    /// Lets the node start with this value of a setting from now on.
+    fn change_setting(&mut self, _name: &str, _value: &str) -> Result<(), EnvironmentError> {
         let reason = "the run does not control how this node starts".to_owned();
-        Err(EnvironmentError::Unsupported { what: "adding a node again", reason })
+        Err(EnvironmentError::Unsupported { what: "changing how a node starts", reason })
     }
 
     /// What runs commands on the node, if anything can.
@@ -245,8 +234,7 @@ pub struct Node {
     nursery: Arc<Nursery>,
     clocks: Arc<NodeClocks>,
     follows_clocks: bool,
-    is_upgraded: bool,
-    has_rejoined: bool,
+    settings: NodeSettings,
     disk: Option<NodeDisk>,
     state: State,
     how_gone: String,
@@ -273,8 +261,7 @@ impl Node {
             nursery,
             clocks: Arc::default(),
             follows_clocks: false,
-            is_upgraded: false,
-            has_rejoined: false,
+            settings: NodeSettings::new(),
             disk: None,
             state,
             how_gone,
@@ -442,8 +429,7 @@ impl Place for Node {
             command.env(LOSES_POWER, "1");
         }
         command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped());
-        command.envs(self.is_upgraded.then_some((UPGRADED, "1")));
-        command.envs(self.has_rejoined.then_some((REJOINED, "1")));
+        command.envs(settings_variable(&self.settings).map(|it| (SETTINGS_VARIABLE, it)));
         let label = targets_core::node_names::installed().get(usize::from(self.id.0));
         prepare_child(&mut command, self.network.clone(), label.map(|label| label.name.as_str()));
         self.clocks.begin();
@@ -499,13 +485,8 @@ impl Place for Node {
         kill(pid, Signal::SIGTERM).map_err(|errno| self.failed("stop", errno.desc()))
     }
 
-    fn upgrade(&mut self) -> Result<(), EnvironmentError> {
-        self.is_upgraded = true;
-        Ok(())
-    }
-
-    fn mark_rejoined(&mut self) -> Result<(), EnvironmentError> {
-        self.has_rejoined = true;
+    fn change_setting(&mut self, name: &str, value: &str) -> Result<(), EnvironmentError> {
+        self.settings.insert(name.to_owned(), value.to_owned());
         Ok(())
     }
 

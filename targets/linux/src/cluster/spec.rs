@@ -49,6 +49,9 @@ pub struct NodeSpec {
     pub image: Option<String>,
     /// Its image after an upgrade.
     pub upgraded_image: Option<String>,
+    /// Its image by the name and the value of the setting that selects it.
+    #[doc(hidden)]
+    pub images_by_setting: Vec<(String, String, String)>,
     /// The port that accepts connections once it is ready; 0 if it has none.
     pub ready_port: u16,
 }

@@ -318,12 +318,10 @@ impl Place for Container {
         Ok(())
     }
 
-    fn mark_rejoined(&mut self) -> Result<(), EnvironmentError> {
-        self.recreate("reconfigure", |recipe| recipe.has_rejoined = true)
-    }
-
-    fn upgrade(&mut self) -> Result<(), EnvironmentError> {
-        self.recreate("upgrade", |recipe| recipe.is_upgraded = true)
+    fn change_setting(&mut self, name: &str, value: &str) -> Result<(), EnvironmentError> {
+        self.recreate("reconfigure", |recipe| {
+            recipe.settings.insert(name.to_owned(), value.to_owned());
+        })
     }
 
     fn shell(&self) -> Option<Arc<dyn NodeShell>> {

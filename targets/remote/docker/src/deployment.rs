@@ -14,6 +14,7 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 use targets_core::environment::{Capabilities, EnvironmentError, LinkCounters, LinkSeen};
 use targets_core::links::{Endpoint, LinkMatrix, NodeId};
+use targets_core::node_settings::NodeSettings;
 use targets_core::threads::at_once;
 use targets_linux::cluster::names::NameFile;
 use targets_linux::cluster::network::{Cabled, Network, SwitchedNetwork};
@@ -80,8 +81,7 @@ impl Deployment for &'static Prepared {
             images: spec.node_specs.get(usize::from(node.0)).cloned().unwrap_or_default(),
             hosts: hosts.clone(),
             has_disk: false,
-            is_upgraded: false,
-            has_rejoined: false,
+            settings: NodeSettings::new(),
         };
         let containers = at_once(spec.node_ids().map(recipe).collect(), |recipe| {
             let container = Container::new(recipe.node, recipe.directory.clone(), recipe);

@@ -8,9 +8,10 @@ use serde_json::{Value, json};
 use std::path::{Path, PathBuf};
 use targets_core::links::NodeId;
 use targets_core::node::{DISK_COMES, LOSES_POWER};
+use targets_core::node_settings::{NodeSettings, SETTINGS_VARIABLE, UPGRADED, settings_variable};
 use targets_linux::cluster::NodeSpec;
 use targets_linux::cluster::names::NameFile;
-use targets_linux::cluster::process::{NODE_FILE, REJOINED, UPGRADED};
+use targets_linux::cluster::process::NODE_FILE;
 
 /// Where a node finds its directory.
 pub(super) const FOLDER_INSIDE: &str = "/node";
@@ -25,8 +26,7 @@ pub(super) struct Recipe {
     pub(super) images: NodeSpec,
     pub(super) hosts: Option<NameFile>,
     pub(super) has_disk: bool,
-    pub(super) is_upgraded: bool,
-    pub(super) has_rejoined: bool,
+    pub(super) settings: NodeSettings,
 }
 
 impl Recipe {
@@ -39,8 +39,11 @@ impl Recipe {
     }
 
     fn image(&self) -> Option<&String> {
-        let upgraded = self.images.upgraded_image.as_ref().filter(|_| self.is_upgraded);
-        upgraded.or(self.images.image.as_ref())
+        let upgraded =
+            self.images.upgraded_image.as_ref().filter(|_| self.settings.contains_key(UPGRADED));
+        let mut images = self.images.images_by_setting.iter();
+        let selected = images.find(|(name, value, _)| self.settings.get(name) == Some(value));
+        selected.map(|it| &it.2).or(upgraded).or(self.images.image.as_ref())
     }
 
     /// The signal with which the user's image wants to be stopped, if it names one.
@@ -55,14 +58,12 @@ impl Recipe {
             .extend(self.arguments.iter().cloned().chain([format!("{FOLDER_INSIDE}/{NODE_FILE}")]));
         let mut mounts = vec![mount(&self.directory, Path::new(FOLDER_INSIDE), false)];
         mounts.extend(self.hosts.iter().map(|it| mount(&it.source, Path::new(it.target), true)));
-        let switches = [
-            (LOSES_POWER, self.has_disk),
-            (DISK_COMES, self.has_disk),
-            (UPGRADED, self.is_upgraded),
-            (REJOINED, self.has_rejoined),
-        ];
-        let environment: Vec<_> =
+        let switches = [(LOSES_POWER, self.has_disk), (DISK_COMES, self.has_disk)];
+        let mut environment: Vec<_> =
             switches.iter().filter(|it| it.1).map(|it| format!("{}=1", it.0)).collect();
+        environment.extend(
+            settings_variable(&self.settings).map(|it| format!("{SETTINGS_VARIABLE}={it}")),
+        );
         let mut spec = json!({
             "Image": self.prepared.image,
             "Entrypoint": entrypoint,
@@ -88,6 +89,7 @@ impl Recipe {
             self.images
                 .upgraded_image
                 .iter()
+                .chain(self.images.images_by_setting.iter().map(|it| &it.2))
                 .try_for_each(|it| image::defaults(engine, it).map(drop))?;
             let defaults = self.image().map(|image| image::defaults(engine, image)).transpose()?;
             extend(&mut spec["Env"], defaults.map(|defaults| defaults.variable().into()));

@@ -16,6 +16,7 @@ use targets_clients::description::Start;
 use targets_clients::drivers::{ClientConfig, ClientDriver, ConfigError};
 use targets_clients::roles::{Proxy, Role, Topology};
 use targets_core::interfaces::Interface;
+use targets_core::node_settings::{NodeSettings, REJOINED, UPGRADED};
 use targets_core::user_input::unknown_name;
 use targets_kubernetes::PodSelector;
 use targets_ssh::Running;
@@ -61,8 +62,10 @@ pub struct SystemFile {
     /// Values of `tribunal run --check`, unless the command line says something else.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub checks: BTreeMap<String, Value>,
-    /// The values that a hunt may give to each `{vary:NAME}`.
+    /// The values that a hunt may give to each `{vary:NAME}`. A setting that is written as a table
+    /// has that table as its only item; [`Self::settings`] gives the values of both forms.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    #[serde(deserialize_with = "super::settings::lists_or_tables")]
     pub vary: BTreeMap<String, Vec<Value>>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) mounts: Option<Mounts>,
@@ -230,10 +233,10 @@ impl SystemFile {
     }
 
     /// How a process of this role starts, given what has happened to its node.
-    pub(super) fn start_of(&self, role: &Role, is_upgraded: bool, has_rejoined: bool) -> Start {
-        let mut start = role.over(&self.system, is_upgraded);
+    pub(super) fn start_of(&self, role: &Role, settings: &NodeSettings) -> Start {
+        let mut start = role.over(&self.system, settings.contains_key(UPGRADED));
         if let Some(membership) = self.membership.clone()
-            && has_rejoined
+            && settings.contains_key(REJOINED)
             && role.with.is_none()
         {
             start.start = membership.start.unwrap_or(start.start);

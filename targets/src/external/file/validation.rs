@@ -243,7 +243,8 @@ impl<'a> Validation<'a> {
                 return Err("`start` would undo `upgrade.start`: use `environment`".into());
             }
             membership.start.iter().try_for_each(|start| self.check_command(start))?;
-            self.check_process(&self.file.start_of(&node.role, false, true))?;
+            let rejoined = [(targets_core::node_settings::REJOINED.to_owned(), String::new())];
+            self.check_process(&self.file.start_of(&node.role, &rejoined.into()))?;
         }
         Ok(())
     }

@@ -203,7 +203,7 @@ impl ServerWorld {
             Notice::Announce { node, note } => self.tell(node.0.into(), NodeEvent::Note(note)),
             Notice::Run { id, node, words, environment, directory } => {
                 let at = usize::from(node.0);
-                let mut all = self.launches.nodes[at][0][0].processes[0].environment.clone();
+                let mut all = self.launches.nodes[at].processes[0].environment.clone();
                 all.retain(|it| {
                     environment.iter().all(|(name, _)| it.split('=').next() != Some(name))
                 });

@@ -91,8 +91,7 @@ impl Environment for ServerWorld {
 
     fn start(&mut self, node: NodeId) -> Seen {
         let at = self.find("start", node, Some(false))?;
-        let version = &self.launches.nodes[at][usize::from(self.hosts[at].is_upgraded)];
-        self.launch(at, version[usize::from(self.hosts[at].has_rejoined)].clone());
+        self.launch(at, self.launches.nodes[at].clone());
         self.greet(node);
         self.hub().into_iter().for_each(|hub| hub.node_starts(node));
         self.trace_node(node, format_args!("started"));
@@ -157,15 +156,17 @@ impl Environment for ServerWorld {
         self.node(node).filter(|host| host.is_stopping)?.end.clone()
     }
 
-    fn mark_rejoined(&mut self, node: NodeId) -> Result<(), EnvironmentError> {
+    fn change_setting(
+        &mut self,
+        node: NodeId,
+        name: &str,
+        value: &str,
+    ) -> Result<(), EnvironmentError> {
         let at = self.find("reconfigure", node, Some(false))?;
-        self.hosts[at].has_rejoined = true;
-        Ok(())
-    }
-
-    fn upgrade(&mut self, node: NodeId) -> Result<(), EnvironmentError> {
-        let at = self.find("upgrade", node, Some(false))?;
-        self.hosts[at].is_upgraded = true;
+        self.hosts[at].settings.insert(name.to_owned(), value.to_owned());
+        let launch = self.launches.launcher.launch(at, &self.hosts[at].settings);
+        self.launches.nodes[at] =
+            launch.map_err(|error| failed("reconfigure", node, &error.to_string()))?;
         Ok(())
     }
 

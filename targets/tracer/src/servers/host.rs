@@ -12,6 +12,7 @@ use targets_core::environment::NodeEvent;
 use targets_core::events::{Event, HeldOperation};
 use targets_core::links::NodeId;
 use targets_core::node_clock::SimulatedClocks;
+use targets_core::node_settings::NodeSettings;
 use targets_core::program_output::ProgramOutput;
 use targets_core::sim::queue::{Ticket, What};
 
@@ -37,8 +38,7 @@ pub(super) struct Host {
     pub(super) is_ready: bool,
     pub(super) is_paused: bool,
     pub(super) is_stopping: bool,
-    pub(super) is_upgraded: bool,
-    pub(super) has_rejoined: bool,
+    pub(super) settings: NodeSettings,
     pub(super) clocks: SimulatedClocks,
     /// The input of its next step.
     pub(super) actions: Vec<Action>,

@@ -41,6 +41,7 @@ use targets_core::environment::{NodeEvent, NodeNews};
 use targets_core::events::EventHub;
 use targets_core::links::NodeId;
 use targets_core::markers::Passage;
+use targets_core::node_settings::NodeSettings;
 use targets_core::seed::Seed;
 use targets_core::sim::network::Network;
 use targets_core::sim::queue::{Due, Queue, What};
@@ -61,11 +62,21 @@ pub enum Transport {
     Lines(Lines),
 }
 
+/// Says how a node starts after its settings have changed.
+pub trait Launcher: std::fmt::Debug + Send {
+    fn launch(
+        &self,
+        node: usize,
+        settings: &NodeSettings,
+    ) -> Result<Launch, Box<dyn std::error::Error>>;
+}
+
 /// How the processes of a world start.
 #[derive(Debug)]
 pub struct Launches {
-    /// For each node, its first and its upgraded version, each before and after a rejoin.
-    pub nodes: Vec<[[Launch; 2]; 2]>,
+    /// The next start of each node.
+    pub nodes: Vec<Launch>,
+    pub launcher: Box<dyn Launcher>,
     /// Each group is ready before the next one starts.
     pub start_order: Vec<Vec<NodeId>>,
     pub transport: Transport,

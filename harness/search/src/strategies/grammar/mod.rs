@@ -18,6 +18,7 @@ mod shares;
 mod sweep;
 #[cfg(test)]
 mod tests;
+mod upgrades;
 mod witness;
 mod work_list;
 mod writer;
@@ -92,6 +93,7 @@ impl Grammar {
             };
         let suits_system = |row: &&Row| {
             !(row.needs_files() && case.runs_in_memory())
+                && (row.form != Form::Upgrade || !case.roster().upgradable.is_empty())
                 && (row.form != Form::Contention || case.workload.interface == Interface::Txn)
         };
         // Final reads that are repeated until the nodes agree need no fixed wait before them.
@@ -220,7 +222,12 @@ impl Grammar {
         let length_ms = self
             .run_time_ms
             .unwrap_or(profile.first_write_ms() + drawn_ms.max(3 * writer.failover_ms));
+        // The first try of a point needs the conditions under which its event was seen.
+        let may_mix = matches!(row.form, Form::Steps | Form::UniformSteps | Form::Contention)
+            || points.first().is_some_and(|it| it.is_repeated);
+        let length_ms = length_ms + if may_mix { writer.mix_versions() } else { 0 };
         match row.form {
+            Form::Upgrade => writer.write_upgrade()?,
             Form::Steps | Form::UniformSteps => {
                 let (aftermath, ending) = (writer.picker.fill(&[]), writer.picker.fill(row.ending));
                 writer.write(row.faults, length_ms, aftermath, ending)?;

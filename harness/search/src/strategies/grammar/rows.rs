@@ -35,6 +35,8 @@ pub(super) enum Form {
     /// It tries points of the work list.
     Sweep,
     Steps,
+    /// Nodes change their versions or settings one by one.
+    Upgrade,
     /// Its holes ignore the weights, so that every combination of values has a chance.
     UniformSteps,
     /// Its faults are added to a scenario of the corpus.
@@ -131,6 +133,7 @@ pub(super) const ROWS: &[Row] = &[
     row(DISCOVERY, [2, 1], &[]).under(STEADY, &[Data::Growing, Data::Growing, Data::Bulk])
         .in_form(Form::Discovery),
     row("work-list", [20, 8], &[]).in_form(Form::Sweep),
+    row("upgrades", [30, 40], &[]).under(STEADY, &[]).in_form(Form::Upgrade),
     row("chains", [4, 24], &[
         at_once(&[Degradation], &[Leader, Any], &[Throughout]).times(0, 2),
         ANY_FAULT.times(1, 3),

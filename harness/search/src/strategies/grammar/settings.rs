@@ -69,7 +69,7 @@ impl Grammar {
         spec.seed = Some(seed.0);
         let mut sizes = system.node_counts();
         if let Some(file) = system.configuration.map(|it| &it.description) {
-            for (name, values) in file.settings() {
+            for (name, values) in file.initial_settings() {
                 if let Some(value) = extreme.map_or(stream.pick(&values), |it| it.choose(&values)) {
                     spec.vary.entry(name).or_insert_with(|| value.clone());
                 }

@@ -471,3 +471,19 @@ fn the_exclusions_of_a_system_file_hold_unless_the_hunt_names_its_faults() {
         assert!(profile.allows("kill-one") && profile.allows("power-one") == has_power);
     }
 }
+
+#[test]
+fn versions_change_in_any_order_and_before_the_faults_of_other_rows() {
+    let table = "[system.environment]\nVERSION = '{vary:v}'\n\
+                 [vary]\nv = { path = ['1', '2', '3'], rollback = 'while-mixed' }";
+    let all = cases(calibrated_with(table, ""), &[]);
+    assert!(all.iter().all(|it| it.spec.vary.get("v").is_none_or(|first| first != "3")));
+    let steps = faults_of(&all);
+    let mixed = Vec::from_iter(steps.iter().filter_map(|it| Some(it.split_once("upgrade ")?.1)));
+    assert_eq!(BTreeSet::from_iter(mixed.iter().map(|it| &it[..2])), ["n1", "n2", "n3"].into());
+    for later in ["with v 1", "with v 2", "audit quorum", "audit restart", "fsync wal"] {
+        assert!(mixed.iter().any(|it| it.contains(later)), "{later}");
+    }
+    let excluded = faults_of(&cases(calibrated_with(table, "--faults default,-upgrade"), &[]));
+    assert!(!excluded.iter().any(|it| it.contains("upgrade ") || it.contains(" with v ")));
+}

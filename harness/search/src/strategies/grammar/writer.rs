@@ -46,7 +46,7 @@ pub(super) struct Writer<'a> {
     pub(super) case: &'a TestCase,
     pub(super) roster: Roster,
     pub(super) actions: Actions,
-    admission: FaultAdmission<'a>,
+    pub(super) admission: FaultAdmission<'a>,
     marked: Vec<NodeId>,
     pub(super) failover_ms: u64,
     /// No length or delay exceeds it.
@@ -80,7 +80,7 @@ impl<'a> Writer<'a> {
         let percent = if picker.one_in(10) { picker.stream.spread(150, 400) } else { 100 };
         Self {
             actions: Actions::new(&mut picker.stream, profile, avoided),
-            admission: FaultAdmission::new(profile),
+            admission: FaultAdmission::new(profile, &roster),
             marked: Vec::from_iter(picker.stream.pick(&replicas).copied()),
             failover_ms: profile.measured_failover_ms() * percent / 100,
             rest_ms: profile.first_write_ms() + picker.stream.spread(150, 600),
@@ -211,6 +211,9 @@ impl<'a> Writer<'a> {
     }
 
     fn step_of(&mut self, choice: Choice, mut action: Action) -> Option<StepKind> {
+        if action.setting_argument().is_some() {
+            return self.draw_change().filter(|_| !choice.awaits_event());
+        }
         let has_files = self.has_files();
         (has_files || choice.effect != Effect::TornCrash).then_some(())?;
         if has_files && action == Action::PowerOff(None) && self.picker.one_in(2) {
@@ -245,7 +248,6 @@ impl<'a> Writer<'a> {
         let (roster, victims) = (&self.roster, self.roster.victims());
         let has_own_target = |it: &FaultType| {
             !it.fits_one_node()
-                || it.feature == Some(Feature::Upgrade)
                 || it.feature == Some(Feature::Connections) && !roster.mocks.is_empty()
                 || it.feature == Some(Feature::Membership) && roster.members != victims
         };
@@ -404,7 +406,7 @@ impl<'a> Writer<'a> {
         }
     }
 
-    fn audit(&mut self, audit: Audit) -> Option<()> {
+    pub(super) fn audit(&mut self, audit: Audit) -> Option<()> {
         let step = StepKind::audit(audit, &self.roster);
         self.case.lacks_for(audit).is_none().then(|| self.admit(&step))??;
         self.steps.push(step);

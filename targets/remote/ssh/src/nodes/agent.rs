@@ -387,10 +387,12 @@ impl Agent {
                 granted(grants.kill, "\"kill\"")?;
                 seat.node.place().terminate().map(|()| Answer::Done).map_err(failed)
             }
-            Order::MarkRejoined => {
-                seat.node.place().mark_rejoined().map(|()| Answer::Done).map_err(failed)
-            }
-            Order::Upgrade => seat.node.place().upgrade().map(|()| Answer::Done).map_err(failed),
+            Order::ChangeSetting { name, value } => seat
+                .node
+                .place()
+                .change_setting(&name, &value)
+                .map(|()| Answer::Done)
+                .map_err(failed),
             Order::Promise { fault, undo } => {
                 seat.check_commands()?;
                 match &mut seat.node {

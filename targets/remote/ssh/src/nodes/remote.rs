@@ -179,12 +179,9 @@ impl Place for Remote {
         self.ask("stop", Order::Terminate).map(drop).inspect_err(|_| self.line.expect_stop(false))
     }
 
-    fn mark_rejoined(&mut self) -> Result<(), EnvironmentError> {
-        self.ask("reconfigure", Order::MarkRejoined).map(drop)
-    }
-
-    fn upgrade(&mut self) -> Result<(), EnvironmentError> {
-        self.ask("upgrade", Order::Upgrade).map(drop)
+    fn change_setting(&mut self, name: &str, value: &str) -> Result<(), EnvironmentError> {
+        let (name, value) = (name.to_owned(), value.to_owned());
+        self.ask("reconfigure", Order::ChangeSetting { name, value }).map(drop)
     }
 
     fn shell(&self) -> Option<Arc<dyn NodeShell>> {

@@ -58,8 +58,10 @@ pub(super) enum Order {
     Start,
     Kill,
     Terminate,
-    Upgrade,
-    MarkRejoined,
+    ChangeSetting {
+        name: String,
+        value: String,
+    },
     /// Runs a command, and answers when it has ended.
     Run {
         words: Vec<String>,
@@ -119,8 +121,7 @@ impl Order {
             Self::SetClock { is_wall, .. } => format!("clock {is_wall}"),
             Self::Promise { fault, .. } => format!("undo {fault}"),
             Self::RecordPeerPower { peer, .. } => format!("power of {peer}"),
-            Self::Upgrade => "version".to_owned(),
-            Self::MarkRejoined => "membership".to_owned(),
+            Self::ChangeSetting { name, .. } => format!("setting {name}"),
             _ => return None,
         })
     }
