@@ -14,7 +14,7 @@
 use super::collect::{Collector, Kind, Misfit};
 use super::table::Table;
 use checkers_core::history::Event;
-use checkers_core::history::import::fields::FieldPolicy;
+use checkers_core::history::fields::FieldPolicy;
 use checkers_core::history::jsonl::{self, Events, Torn};
 use std::borrow::Cow;
 use std::io::BufRead;

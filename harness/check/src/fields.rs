@@ -1,12 +1,11 @@
 //! Refuses the arguments and results that a built-in model would not look at.
 
 use checkers::invariants::Invariant;
-use checkers_core::history::import::fields::{
-    ARGUMENT, Assumptions, FieldPolicy, RESULT, UncheckedField,
-};
+use checkers_core::history::assumptions::Assumptions;
+use checkers_core::history::fields::{ARGUMENT, FieldPolicy, RESULT, UncheckedField};
 use checkers_core::history::import::{is_acknowledgement, is_metadata};
 use checkers_core::history::jsonl::Reading;
-use checkers_core::history::{Event, EventType, Symbols, Value};
+use checkers_core::history::{Event, EventType, History, Symbols, Value};
 use checkers_core::verdict::Verdict;
 use checkers_linearizable::Object;
 use checkers_transactions::Kind;
@@ -14,6 +13,8 @@ use harness_case::cli::functions::FunctionArgs;
 use harness_config::exit::Failure;
 use harness_run::verdict::judge::Question;
 use serde_json::Value as Json;
+use std::cell::LazyCell;
+use std::collections::BTreeSet;
 use std::path::Path;
 
 /// How much of a value a model uses.
@@ -82,7 +83,9 @@ impl<'a> FieldCheck<'a> {
         verdict: &Verdict,
     ) -> Result<(), Failure> {
         let history = &reading.history;
-        if matches!(verdict, Verdict::Invalid { .. }) {
+        let is_invalid = matches!(verdict, Verdict::Invalid { .. });
+        let read_shapes = LazyCell::new(|| read_shapes(history));
+        if is_invalid {
             refuse_time_in_input(&history.assumptions, file)?;
         }
         for op in history.operations() {
@@ -90,6 +93,13 @@ impl<'a> FieldCheck<'a> {
             let completion = complete.map(|index| &history.events()[index]);
             let [argument, result] =
                 self.unchecked(&history.events()[invoke], completion, &history.symbols);
+            // Members that the server adds to a value, and that reads return, are no status.
+            let is_stored_value = || {
+                let shape = completion.and_then(|it| shape(history, it));
+                shape.is_some_and(|it| read_shapes.contains(&it))
+                    && completion.is_some_and(|it| extends(history, &history.events()[invoke], it))
+            };
+            let result = result.filter(|_| !(is_invalid && is_stored_value()));
             if let Some((field, index)) = argument.zip(Some(invoke)).or(result.zip(complete)) {
                 return Err(Failure::Usage(format!(
                     "{}:{}: {field}",
@@ -171,6 +181,24 @@ impl<'a> FieldCheck<'a> {
             }
         }
     }
+}
+
+/// The names of the members of an event's value, if that is a map.
+fn shape(history: &History, event: &Event) -> Option<BTreeSet<String>> {
+    Some(history.datum(event.value).to_json().as_object()?.keys().cloned().collect())
+}
+
+fn read_shapes(history: &History) -> BTreeSet<BTreeSet<String>> {
+    let events = history.events();
+    let reads =
+        history.operations().iter().filter(|op| events[op.invoke_index()].value == Value::Nil);
+    reads.filter_map(|op| shape(history, &events[op.complete_index()?])).collect()
+}
+
+/// Whether a result repeats every member of its argument.
+fn extends(history: &History, invoke: &Event, completion: &Event) -> bool {
+    let [argument, result] = [invoke, completion].map(|it| history.datum(it.value).to_json());
+    argument.as_object().is_some_and(|all| all.iter().all(|(name, it)| result[name] == *it))
 }
 
 pub(super) fn refuse_beside_value(

@@ -3,8 +3,8 @@
 use super::answer::Answer;
 use super::{functions, needs, question, unused, workloads};
 use checkers_core::history::History;
+use checkers_core::history::fields::FieldPolicy;
 use checkers_core::history::import::Format;
-use checkers_core::history::import::fields::FieldPolicy;
 use checkers_core::stats::stats;
 use checkers_linearizable::program::{Declarations, ProgramModel, warning};
 use harness_case::TestCase;

@@ -2,7 +2,7 @@
 
 use checkers::consistency::Consistency;
 use checkers::invariants::{self, Invariant};
-use checkers_core::history::import::fields::FieldPolicy;
+use checkers_core::history::fields::FieldPolicy;
 use checkers_core::history::import::{Format, ImportOptions};
 use checkers_core::history::{Datum, Event};
 use checkers_linearizable::semantics::{FailedCas, NilRead, Open};

@@ -14,11 +14,15 @@
 
 pub mod absent;
 pub mod activity;
+#[doc(hidden)]
+pub mod assumptions;
 mod balances;
 pub mod completed;
 mod edn;
 mod event;
 pub mod fault_action;
+#[doc(hidden)]
+pub mod fields;
 pub mod import;
 pub mod independent;
 pub mod jsonl;
@@ -26,6 +30,7 @@ pub mod model;
 mod nil;
 pub mod notes;
 mod op;
+mod outcome;
 mod paired;
 pub mod pairing;
 mod quote;
@@ -60,7 +65,7 @@ pub struct History {
     /// The first event that its file marks as part of a final read.
     final_from: Option<u32>,
     #[doc(hidden)]
-    pub assumptions: import::fields::Assumptions,
+    pub assumptions: assumptions::Assumptions,
     /// What follows from all events, noted while they were read or once somebody has asked.
     paired: OnceLock<paired::Paired>,
     model: OnceLock<Box<model::RunModel>>,

@@ -109,7 +109,8 @@ fn a_revision_in_the_results_is_found_and_tried_first() {
     let all = Vec::from_iter(1..30);
     let read = json!({ "f": "read", "output": { "all": all, "header": { "revision": 29 } }, "start": 100, "end": 101 });
     let text = Value::from_iter((1..30).map(write).chain([read])).to_string();
-    let policy = import::fields::FieldPolicy { is_verbatim: true, ..Default::default() };
+    let policy =
+        checkers_core::history::fields::FieldPolicy { is_verbatim: true, ..Default::default() };
     let reading = import::read_with_fields(
         text.as_bytes(),
         "",

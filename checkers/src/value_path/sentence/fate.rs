@@ -110,7 +110,8 @@ impl Narrator<'_> {
         let is_of_file = |it: &&TraceEvent| {
             it.node == written.node
                 && it.time_ns <= written.time_ns
-                && matches!(&it.action, Action::File { inode: other, change, .. } if other == inode && *change != FileChange::Survived)
+                && matches!(&it.action, Action::File { inode: other, .. } if other == inode)
+                && !matches!(file_change(it), Some(FileChange::Survived))
         };
         let is_reset = |it: &TraceEvent| {
             matches!(file_change(it), Some(FileChange::Created | FileChange::Lost(Loss::Truncated)))

@@ -14,7 +14,7 @@ mod table;
 mod text;
 mod unpack;
 
-use checkers_core::history::import::fields::FieldPolicy;
+use checkers_core::history::fields::FieldPolicy;
 use checkers_core::history::import::{self, Format, ImportOptions};
 use checkers_core::history::jsonl::Reading;
 use harness_config::exit::Failure;

@@ -11,14 +11,14 @@
 //! zeros. Any other field that would be dropped is refused.
 
 use super::draft::{Draft, NEVER_NS};
-use super::fields::{FieldPolicy, RESULT, UncheckedField};
-use super::outcome::{
-    Answer, Expects, Outcome, is_acknowledgement, is_metadata, is_outcome_field, is_presence,
-    is_time, is_zero,
-};
 use super::pieces::{Moment, Piece, UNIT, moment};
 use super::rules::Rules;
 use crate::history::edn::{Fallible, Fault};
+use crate::history::fields::{FieldPolicy, RESULT, UncheckedField};
+use crate::history::outcome::{
+    Answer, Expects, Outcome, is_acknowledgement, is_metadata, is_outcome_field, is_presence,
+    is_time, is_zero,
+};
 use crate::history::quote::quote;
 use crate::history::{EventType, Process};
 use serde_json::Value as Json;

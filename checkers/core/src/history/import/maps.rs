@@ -14,14 +14,15 @@ use super::draft::{At, Draft, Extra};
 use super::interval::{piece_of_completion, piece_of_interval};
 use super::line_numbers::LineNumbers;
 use super::names::Names;
-use super::outcome::is_outcome_field;
 use super::pieces::Pieces;
 use super::rules::Rules;
+use crate::history::assumptions::{INPUT_NAMES, OUTPUT_NAMES};
 use crate::history::edn::{Bracket, Dialect, Fallible, Fault, Forms, Place, Token};
 use crate::history::jsonl::ahead::Ahead;
 use crate::history::jsonl::fast::{self, Values};
 use crate::history::jsonl::order::Order;
 use crate::history::nil::{self, NilAnswer};
+use crate::history::outcome::is_outcome_field;
 use crate::history::quote::quote;
 use crate::history::{Datum, Event, EventType, Process};
 use std::io::BufRead;
@@ -140,8 +141,8 @@ impl Field {
         match &plain[..length] {
             b"start" | b"call" | b"begin" | b"starttime" | b"calltime" | b"startns" => Self::Start,
             b"end" | b"return" | b"finish" | b"endtime" | b"returntime" | b"endns" => Self::End,
-            b"input" | b"args" | b"arg" | b"argument" => Self::Input,
-            b"output" | b"result" | b"response" => Self::Output,
+            plain if INPUT_NAMES.contains(&plain) => Self::Input,
+            plain if OUTPUT_NAMES.contains(&plain) => Self::Output,
             b"client" | b"clientid" | b"thread" => Self::Client,
             b"op" | b"operation" | b"function" => Self::Operation,
             // `:op-index` is no `opindex`, but nobody has `TYPE` for anything but the type.
@@ -149,11 +150,6 @@ impl Field {
             _ => Self::Other,
         }
     }
-}
-
-/// Whether a field of this name holds an argument or a result.
-pub(in crate::history) fn is_operand(name: &[u8]) -> bool {
-    matches!(Field::loosely(name), Field::Input | Field::Output)
 }
 
 impl<R: BufRead> MapEvents<R> {

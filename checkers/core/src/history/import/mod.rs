@@ -18,29 +18,27 @@
 
 mod detect;
 mod draft;
-pub mod fields;
 mod interval;
 mod line_numbers;
 mod log;
 mod maps;
 mod names;
-mod outcome;
 mod pieces;
 mod rules;
 #[cfg(test)]
 mod tests;
 
+pub use super::outcome::{is_acknowledgement, is_metadata};
 pub use super::remark::Remark;
 pub use detect::detect;
-pub(super) use maps::is_operand;
-pub use outcome::{is_acknowledgement, is_metadata};
 
 use super::edn::{Dialect, Fallible};
 use super::jsonl::ahead::Ahead;
 use super::jsonl::fast::Values;
 use super::jsonl::{self, ReadError, Reading, Torn};
 use super::{Event, EventType, History, NilAnswer, Symbols, Value, paired};
-use fields::{Assumptions, FieldPolicy};
+use crate::history::assumptions::Assumptions;
+use crate::history::fields::FieldPolicy;
 use line_numbers::LineNumbers;
 use log::LogEvents;
 use maps::MapEvents;

@@ -18,10 +18,11 @@
 //! runs in one file.
 
 use super::draft::{At, Draft, NEVER_NS};
-use super::fields::{Assumptions, FieldPolicy};
 use super::names::Names;
 use super::{Fallible, ImportOptions, Remark};
+use crate::history::assumptions::Assumptions;
 use crate::history::edn::{Fault, Place};
+use crate::history::fields::FieldPolicy;
 use crate::history::jsonl::known::Known;
 use crate::history::paired;
 use crate::history::pairing::Misfit;

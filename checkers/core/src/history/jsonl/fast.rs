@@ -14,7 +14,7 @@
 
 use super::order::{Field, Order};
 use super::scan::{self, Word};
-use crate::history::import::is_operand;
+use crate::history::assumptions::is_operand;
 use crate::history::{EventType, NOTHING, Process, Shape, Symbol, Symbols, Value};
 
 /// Deeper values go the long way, which has its own bound.

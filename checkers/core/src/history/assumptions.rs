@@ -1,62 +1,19 @@
-//! The law of every format and model: each recorded argument and result is checked, refused, or
-//! ignored on request.
+//! The fields that a reader drops, so that a check can refuse those that may matter.
 
+use super::EventType;
+use super::fields::{FieldPolicy, UncheckedField};
 use super::outcome::is_acknowledgement;
-use crate::history::EventType;
-use crate::history::quote::quote;
+use super::quote::quote;
 use serde_json::Value as Json;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// The name of an operation's whole argument.
-pub const ARGUMENT: &str = "argument";
-/// The name of its whole result.
-pub const RESULT: &str = "result";
+pub(super) const INPUT_NAMES: [&[u8]; 4] = [b"input", b"args", b"arg", b"argument"];
+pub(super) const OUTPUT_NAMES: [&[u8]; 3] = [b"output", b"result", b"response"];
 
-/// What becomes of the fields of arguments and results.
-#[derive(Clone, Debug, Default)]
-pub struct FieldPolicy {
-    /// Each is `NAME`, or `FUNCTION.NAME`.
-    pub ignored: Vec<String>,
-    /// Whether `Input` and `Output` stay as they are, for a model program.
-    pub is_verbatim: bool,
-    /// Whether an `Output` that equals its argument may be a result, such as the sum after an add.
-    pub distrusts_echoes: bool,
-}
-
-impl FieldPolicy {
-    /// Whether the user has asked to ignore a field of this function.
-    pub fn ignores(&self, f: &str, name: &str) -> bool {
-        self.ignored.iter().any(|pattern| {
-            let of_function = pattern.split_once('.').filter(|it| it.0.eq_ignore_ascii_case(f));
-            of_function.map_or(&**pattern, |it| it.1).eq_ignore_ascii_case(name)
-        })
-    }
-
-    pub(super) fn remove_ignored(&self, f: &str, value: &mut Json) {
-        if let Json::Object(fields) = value {
-            fields.retain(|name, _| !self.ignores(f, name));
-        }
-    }
-}
-
-/// A part of an argument or a result that no check would look at.
-#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error(
-    "{place}{name} is {found}, which this model does not check and which may change the verdict: \
-     pass --ignore-field {name} if it does not matter, or check it with a model of your own, as in \
-     --model 'python3 model.py'"
-)]
-pub struct UncheckedField {
-    place: &'static str,
-    name: String,
-    found: String,
-}
-
-impl UncheckedField {
-    /// `place` precedes the name in the message.
-    pub fn new(place: &'static str, name: &str, found: &Json) -> Self {
-        Self { place, name: quote(name), found: quote(&found.to_string()) }
-    }
+/// Whether a field of this name holds an argument or a result.
+pub(super) fn is_operand(name: &[u8]) -> bool {
+    let plain = name.iter().filter(|it| it.is_ascii_alphanumeric()).map(u8::to_ascii_lowercase);
+    INPUT_NAMES.iter().chain(&OUTPUT_NAMES).any(|it| plain.clone().eq(it.iter().copied()))
 }
 
 /// No model sees it, not even a program.
@@ -86,7 +43,7 @@ pub struct Assumptions {
 
 impl Assumptions {
     /// Notes an argument or a result beside the value of a client's event, if it says more.
-    pub(in crate::history) fn note_beside_value(
+    pub(super) fn note_beside_value(
         &mut self,
         kind: EventType,
         f: &str,

@@ -1,0 +1,57 @@
+//! The law of every format and model: each recorded argument and result is checked, refused, or
+//! ignored on request.
+
+use crate::history::quote::quote;
+use serde_json::Value as Json;
+
+/// The name of an operation's whole argument.
+pub const ARGUMENT: &str = "argument";
+/// The name of its whole result.
+pub const RESULT: &str = "result";
+
+/// What becomes of the fields of arguments and results.
+#[derive(Clone, Debug, Default)]
+pub struct FieldPolicy {
+    /// Each is `NAME`, or `FUNCTION.NAME`.
+    pub ignored: Vec<String>,
+    /// Whether `Input` and `Output` stay as they are, for a model program.
+    pub is_verbatim: bool,
+    /// Whether an `Output` that equals its argument may be a result, such as the sum after an add.
+    pub distrusts_echoes: bool,
+}
+
+impl FieldPolicy {
+    /// Whether the user has asked to ignore a field of this function.
+    pub fn ignores(&self, f: &str, name: &str) -> bool {
+        self.ignored.iter().any(|pattern| {
+            let of_function = pattern.split_once('.').filter(|it| it.0.eq_ignore_ascii_case(f));
+            of_function.map_or(&**pattern, |it| it.1).eq_ignore_ascii_case(name)
+        })
+    }
+
+    pub(super) fn remove_ignored(&self, f: &str, value: &mut Json) {
+        if let Json::Object(fields) = value {
+            fields.retain(|name, _| !self.ignores(f, name));
+        }
+    }
+}
+
+/// A part of an argument or a result that no check would look at.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error(
+    "{place}{name} is {found}, which this model does not check and which may change the verdict: \
+     pass --ignore-field {name} if it does not matter, or check it with a model of your own, as in \
+     --model 'python3 model.py'"
+)]
+pub struct UncheckedField {
+    place: &'static str,
+    name: String,
+    found: String,
+}
+
+impl UncheckedField {
+    /// `place` precedes the name in the message.
+    pub fn new(place: &'static str, name: &str, found: &Json) -> Self {
+        Self { place, name: quote(name), found: quote(&found.to_string()) }
+    }
+}
