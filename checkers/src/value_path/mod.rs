@@ -8,6 +8,7 @@ mod sentence;
 mod steps;
 #[cfg(test)]
 mod tests;
+mod weak_moments;
 mod writes;
 
 use checkers_core::history::History;
@@ -65,6 +66,7 @@ impl TracedRun<'_> {
                 omitted_steps,
             });
         }
+        found.weak_moments = weak_moments::find(self, &writes);
         found.activity = steps::around(self, &moments_ns);
         found
     }

@@ -11,8 +11,8 @@ use rustc_hash::{FxHashMap, FxHashSet};
 
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Write {
-    key: i64,
-    invocation: usize,
+    pub(super) key: i64,
+    pub(super) invocation: usize,
     pub(super) acknowledged_ns: Option<u64>,
 }
 

@@ -23,6 +23,18 @@ pub struct ValuePaths {
     pub unseen_writes: u64,
     /// The file operations and connections around the violations.
     pub activity: Vec<Step>,
+    /// Those with the fewest copies come first.
+    pub weak_moments: Vec<WeakMoment>,
+}
+
+/// A kind of file operation at which an acknowledged write had few synced copies.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct WeakMoment {
+    pub synced_copies: usize,
+    pub nodes: Vec<usize>,
+    pub path: String,
+    /// The moment is after this change if it removes a copy, and otherwise before it.
+    pub change: trace::FileChange,
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize)]

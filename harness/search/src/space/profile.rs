@@ -43,6 +43,9 @@ pub struct Profile {
     /// The largest padded value that the system has accepted.
     #[serde(default)]
     pub(crate) value_bytes_max: Option<u32>,
+    /// From a run with markers, the weakest first.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) weak_moments: Vec<checkers_core::value_path::WeakMoment>,
     /// The measured failover time, which may be less than `failover_ms`.
     #[serde(default)]
     pub(crate) election_ms: Option<u64>,
@@ -168,6 +171,7 @@ impl Profile {
             warm_up_ms: WARM_UP_MS,
             startup_ms: 1000,
             value_bytes_max: None,
+            weak_moments: Vec::new(),
             election_ms: None,
             slowest_operation_ms: None,
             functions: BTreeMap::new(),

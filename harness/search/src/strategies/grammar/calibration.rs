@@ -4,6 +4,7 @@ use super::Grammar;
 use super::rows::Form;
 use crate::space::profile::Profile;
 use crate::strategies::{Calibration, Measure};
+use checkers_core::value_path::WeakMoment;
 use harness_case::{CaseDraft, TestCase};
 use harness_config::exit::Failure;
 use harness_run::executor::outcome::CaseOutcome;
@@ -76,6 +77,14 @@ impl Grammar {
         if self.has_form(Form::Recording) && !profile.faults.is_empty() && !profile.is_exclusive {
             profile.value_bytes_max = self.largest_value(&calm.case, &profile, measure);
         }
+        if self.has_form(Form::WeakMoments)
+            && self.uses_events
+            && !profile.is_exclusive
+            && (has_power_failures || profile.allows_step(Verb::KILL.on_one))
+            && calm.case.supports_value_size()
+        {
+            profile.weak_moments = self.find_weak_moments(&profile, measure).unwrap_or_default();
+        }
         if profile.allows(SLOW_CODE.name) {
             self.find_functions(&mut profile, measure)?;
         }
@@ -108,6 +117,20 @@ impl Grammar {
             }
             _ => Ok(()),
         }
+    }
+
+    /// The run is tentative, since a correct system may be unable to store markers.
+    fn find_weak_moments(
+        &self,
+        profile: &Profile,
+        measure: &Measure<'_>,
+    ) -> Option<Vec<WeakMoment>> {
+        let mut draft = self.calibration_draft(&[Wait { ms: profile.warm_up_ms + 2000 }]);
+        // Mostly writes, so that the system also compacts its files.
+        (draft.spec.mark_values, draft.spec.mix) = (true, (1, 8, 1));
+        let observed =
+            measure(&self.admission.admit(draft).ok()?, Calibration::Tentative).ok()??;
+        Some(harness_run::value_paths::read(observed.run.as_ref()?).weak_moments)
     }
 
     fn largest_value(

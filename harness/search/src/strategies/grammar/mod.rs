@@ -19,6 +19,7 @@ mod sweep;
 #[cfg(test)]
 mod tests;
 mod upgrades;
+mod weak_moments;
 mod witness;
 mod work_list;
 mod writer;
@@ -243,6 +244,7 @@ impl Grammar {
                     assignment.points.push((point.name.clone(), event));
                 }
             }
+            Form::WeakMoments => writer.crash_at_weak_moments()?,
             Form::Mutation => mutate(&mut writer, parent?, row)?,
             Form::Contention => {
                 // A short hunt must not consist of cases without faults.

@@ -35,6 +35,8 @@ pub(super) enum Form {
     /// It tries points of the work list.
     Sweep,
     Steps,
+    /// Crashes where an acknowledged write had the fewest synced copies.
+    WeakMoments,
     /// Nodes change their versions or settings one by one.
     Upgrade,
     /// Its holes ignore the weights, so that every combination of values has a chance.
@@ -100,7 +102,7 @@ impl Row {
 
     /// Whether it is about the rare events of real files, such as those of a recovery.
     pub(super) fn needs_files(&self) -> bool {
-        self.form == Form::Discovery
+        matches!(self.form, Form::Discovery | Form::WeakMoments)
             || self.form == Form::Steps
                 && self.faults.iter().any(|it| matches!(it.trigger, [BackgroundEvent | RareEvent]))
     }
@@ -134,6 +136,7 @@ pub(super) const ROWS: &[Row] = &[
         .in_form(Form::Discovery),
     row("work-list", [20, 8], &[]).in_form(Form::Sweep),
     row("upgrades", [30, 40], &[]).under(STEADY, &[]).in_form(Form::Upgrade),
+    row("weak-moments", [2, 1], &[]).under(STEADY, &[Data::Wide]).in_form(Form::WeakMoments),
     row("chains", [4, 24], &[
         at_once(&[Degradation], &[Leader, Any], &[Throughout]).times(0, 2),
         ANY_FAULT.times(1, 3),

@@ -15,6 +15,9 @@ const DISCOVERY_BOOST: [u64; 2] = [40, 6];
 const LIST_BOOST: [u64; 2] = [8, 2];
 /// Crash states find missing syncs much sooner than live power failures, so they keep up.
 const RECORDING_BOOST: [u64; 2] = [4, 1];
+/// The share of weak moments until so many cases have tried them. They fail soon or never.
+const FIRST_WEAK_SHARE: u64 = 24;
+const FIRST_WEAK_CASES: u64 = 3;
 /// Slow code gets its whole share if it has so many functions.
 const FUNCTIONS_FOR_WHOLE_SHARE: u64 = 4;
 
@@ -63,6 +66,13 @@ impl Grammar {
             Form::Discovery if list.is_discovering() => {
                 share * DISCOVERY_BOOST[usize::from(self.has_replicas)]
             }
+            Form::WeakMoments => match profile.weak_moments.first() {
+                None => 0,
+                // Other replicas make up for a node that loses its copy.
+                Some(it) if self.has_replicas && 2 * it.synced_copies > profile.victims => share,
+                _ if rows.0.get(row.name).is_some_and(|it| it.cases >= FIRST_WEAK_CASES) => share,
+                _ => FIRST_WEAK_SHARE,
+            },
             _ if row.faults.iter().flat_map(|it| it.effect).any(only_slows) => {
                 let functions = (profile.functions.len() as u64).min(FUNCTIONS_FOR_WHOLE_SHARE);
                 (share * functions).div_ceil(FUNCTIONS_FOR_WHOLE_SHARE)

@@ -487,3 +487,17 @@ fn versions_change_in_any_order_and_before_the_faults_of_other_rows() {
     let excluded = faults_of(&cases(calibrated_with(table, "--faults default,-upgrade"), &[]));
     assert!(!excluded.iter().any(|it| it.contains("upgrade ") || it.contains(" with v ")));
 }
+
+#[test]
+fn weak_moments_get_the_crashes_that_are_allowed() {
+    use checkers_core::value_path::{WeakMoment, trace::FileChange};
+    for (faults, action) in [("default", "power-off"), ("kill", "kill")] {
+        let (grammar, mut knowledge) = calibrated(&format!("--faults {faults}"));
+        let (path, change) = ("journal".to_owned(), FileChange::Synced);
+        knowledge.profile.as_mut().unwrap().weak_moments =
+            vec![WeakMoment { synced_copies: 0, nodes: vec![1], path, change }];
+        let steps = faults_of(&first_cases(5, (grammar, knowledge), &[])).join("; ");
+        let aimed = steps.split("; ").find(|it| it.starts_with("before fsync journal"));
+        assert!(aimed.is_some_and(|it| it.contains("n2") && it.contains(action)), "{steps}");
+    }
+}
