@@ -33,6 +33,33 @@ pub struct TracedRun<'a> {
     pub first_key: Option<i64>,
 }
 
+/// A system that cannot store markers fails before any fault, and never returns one. The
+/// violations of such a run say nothing about its plain values.
+#[doc(hidden)]
+pub fn doubt_if_markers_do_not_fit(history: &History, judgements: &mut [Judgement]) {
+    let first_fault_ns = history.model().faults.first().map_or(u64::MAX, |it| it.began.time_ns);
+    let is_early = |it: &Judgement| match &it.verdict {
+        Verdict::Invalid { evidence } => evidence.span_ns().is_some_and(|it| it.1 < first_fault_ns),
+        _ => false,
+    };
+    if !judgements.iter().any(is_early) {
+        return;
+    }
+    let run = TracedRun { history, trace: &Trace::default(), nodes: &[], first_key: Some(0) };
+    let writes = writes::marked(&run);
+    let results = history.operations().iter().filter_map(|op| run.found_by(*op));
+    if writes.is_empty() || results.flat_map(|it| it.0).any(|it| writes.contains_key(&it)) {
+        return;
+    }
+    for judgement in
+        judgements.iter_mut().filter(|it| matches!(it.verdict, Verdict::Invalid { .. }))
+    {
+        let why = "the check failed, but no marked value was ever read back, so the system may not \
+                   store integers of 16 digits: run it without --mark-values";
+        judgement.verdict = Verdict::Unknown { why: why.to_owned() };
+    }
+}
+
 impl TracedRun<'_> {
     /// The paths of these violations, and what the run says about all of its writes.
     pub fn analyze(&self, judgements: &[Judgement]) -> ValuePaths {
@@ -49,9 +76,12 @@ impl TracedRun<'_> {
                 continue;
             };
             let mut journey = copies::Journey::of(self, &missed);
+            let mut subject = String::new();
             // A node is right to remove a value that a later write has replaced.
             if journey.ends_with_removal() && missed.advance_to_newest(self).is_some() {
                 journey = copies::Journey::of(self, &missed);
+                subject =
+                    format!("The same read missed the later value {}. ", missed.marker.value());
             }
             let summary = sentence::summarize(self, &missed, &journey);
             let (steps, omitted_steps) = steps::of_path(self, &missed, &journey, summary.moment_ns);
@@ -59,7 +89,7 @@ impl TracedRun<'_> {
             found.paths.push(ValuePath {
                 checker: checker.clone(),
                 write: missed.describe(),
-                sentence: summary.sentence,
+                sentence: subject + &summary.sentence,
                 node: summary.node.map(|it| self.name(it).to_owned()),
                 acknowledged_ns: missed.confirmed_ns,
                 steps,

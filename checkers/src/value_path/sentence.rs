@@ -175,7 +175,7 @@ impl Narrator<'_> {
             }
             _ => None,
         });
-        sent.map(|[from, to]| format!(" (the packet from {from} to {to} was not delivered)"))
+        sent.map(|[from, to]| format!(" (the packet from {from} to {to} had not arrived)"))
             .unwrap_or_default()
     }
 

@@ -99,7 +99,7 @@ fn a_node_lacks_a_write_for_certain_only_if_its_other_values_were_seen_to_arrive
     for (first, phrase) in [("n3 gets n1 1; ", "had not received"), ("", "was not seen to receive")]
     {
         let path = &stale_read(first, "n1 sends n3 2; ", "", "n3").paths[0];
-        let end = format!("but {phrase} this write (the packet from n1 to n3 was not delivered)");
+        let end = format!("but {phrase} this write (the packet from n1 to n3 had not arrived)");
         assert!(path.sentence.ends_with(&end) && path.node.as_deref() == Some("n3"), "{path:?}");
     }
 }
@@ -146,6 +146,10 @@ fn the_removal_of_a_replaced_value_is_not_blamed() {
             !path.sentence.contains("truncated") && path.node.as_deref() == Some("n3"),
             "{path:?}"
         );
+        assert_eq!(
+            path.sentence.starts_with("The same read missed the later value 3"),
+            outcome == "ok"
+        );
     }
 }
 
@@ -155,6 +159,7 @@ fn what_came_before_the_loss_is_named_too() {
     for (first, later, phrase) in [
         ("", "n1 truncates log 2; n1 writes log 2; n1 loses log 2; ", "n1 truncated log, and no"),
         ("n1 writes log; n1 fails -; ", "n1 fails -; ", "wrote on without truncating it"),
+        ("", "n2 writes log 2; n2 loses log 2; ", "n2 lost every known copy there with the power"),
         ("n2 writes log 1; ", "n2 gets n1 2; ", "it reached n2 only 0.001 s or more later"),
     ] {
         let sentence = &stale_read(first, synced, later, "n1").paths[0].sentence;

@@ -49,6 +49,10 @@ fn a_run_that_loses_a_write_shows_the_truncation_and_keeps_the_data() {
         let run = directory.path().join("store/latest");
         let page = fs::read_to_string(run.join("report.html")).unwrap();
         assert!(text.contains(phrase) && page.contains(phrase), "{text}");
+        let paths = fs::read(run.join("value-paths.json")).unwrap();
+        let weakest =
+            &serde_json::from_slice::<serde_json::Value>(&paths).unwrap()["weak_moments"][0];
+        assert_eq!(weakest["path"], "log", "{weakest}");
         assert!(page.contains("arrived from a client") && page.contains("nearby I/O"));
         assert!(run.join("nodes/n1/data/log").exists());
     }
@@ -64,6 +68,17 @@ fn a_run_of_crash_states_shows_the_path_in_the_state_that_has_failed() {
             ),
             "{text}"
         );
+    }
+}
+
+#[test]
+fn a_store_of_32_bit_integers_is_not_blamed_for_the_markers() {
+    let Some(directory) = store_with("none") else { return };
+    let server = SERVER.replace("put(key, value,", "put(key, str(int(value) % 2**31),");
+    fs::write(directory.path().join("store.py"), server).unwrap();
+    for text in outputs(&directory, &words("--faults none --time 2s"), 2) {
+        assert!(text.contains("run it without --mark-values"), "{text}");
+        assert_eq!(tribunal(directory.path(), &["check", "latest"]).0, 2);
     }
 }
 

@@ -6,6 +6,7 @@ use super::super::writes::MissedWrite;
 use super::{Narrator, list};
 use checkers_core::value_path::trace::{Action, FileChange, Loss, TraceEvent};
 use rustc_hash::FxHashSet;
+use std::collections::BTreeSet;
 
 /// Rounded up, because sentences give upper bounds.
 fn duration(ns: u64) -> String {
@@ -45,6 +46,7 @@ impl Narrator<'_> {
                 .any(|it| it != crash.node && journey.first_seen_on(it).is_some());
         };
         let node = last.node;
+        self.tell_power_failures_beside(node);
         let is_gone = left.keys().all(|it| it.0 != node);
         if is_gone && self.has_successor_on(node) {
             self.clauses.push(format!("a later write replaced it on {}", self.run.name(node)));
@@ -68,6 +70,24 @@ impl Narrator<'_> {
             self.tell_last_loss(last_position, left.is_empty());
         }
         !left.is_empty()
+    }
+
+    /// A node that has kept the write may give it up to peers that have lost it.
+    fn tell_power_failures_beside(&mut self, node: usize) {
+        let left = self.journey.copies_at(self.missed.until_ns);
+        let has_lost_it = |other: &usize| {
+            let events = self.journey.events.iter().filter(|it| it.node == *other);
+            *other != node
+                && left.keys().all(|it| it.0 != *other)
+                && matches!(
+                    events.rev().find_map(|it| file_change(it)),
+                    Some(FileChange::Lost(Loss::Power | Loss::NameWithPower))
+                )
+        };
+        let names = self.names((0..self.run.nodes.len()).filter(has_lost_it), "and");
+        if !names.is_empty() {
+            self.clauses.push(format!("{names} lost every known copy there with the power"));
+        }
     }
 
     fn has_successor_on(&self, node: usize) -> bool {
@@ -158,6 +178,16 @@ impl Narrator<'_> {
         let Action::File { inode, path, change: FileChange::Lost(loss) } = &event.action else {
             return;
         };
+        // A power failure takes several files at once.
+        let files = self.journey.events.iter().filter_map(|it| match &it.action {
+            Action::File {
+                path,
+                change: FileChange::Lost(Loss::Power | Loss::NameWithPower),
+                ..
+            } if (it.node, it.time_ns) == (event.node, event.time_ns) => Some(file_name(path)),
+            _ => None,
+        });
+        let files = Vec::from_iter(BTreeSet::from_iter(files));
         let (name, file) = (self.run.name(event.node), file_name(path));
         let copy =
             if is_last_anywhere { "its last known copy" } else { "its last known copy there" };
@@ -169,6 +199,13 @@ impl Narrator<'_> {
             self.focus.is_none().then(|| self.describe_successor(event, *inode)).flatten();
         self.focus.get_or_insert((event.node, event.time_ns));
         let clause = match loss {
+            Loss::Power | Loss::NameWithPower if files.len() > 1 => {
+                let copies = copy.replace("copy", "copies");
+                format!(
+                    "{name} lost power{delay}, which removed {copies}, in {}",
+                    list(files, "and")
+                )
+            }
             Loss::Power => format!("{name} lost power{delay}, which removed {copy} from {file}"),
             Loss::NameWithPower => {
                 format!("{name} lost power{delay}, which removed the whole file {file} with {copy}")
