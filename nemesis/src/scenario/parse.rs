@@ -255,7 +255,7 @@ impl<'a> Words<'a> {
         let is_quoted = self.peek().starts_with('"');
         if !is_quoted && self.rest.contains('{') {
             return self.exact(name);
-        } else if !is_quoted && self.has_parameters() {
+        } else if !is_quoted && name != registry::RESTART.name && self.has_parameters() {
             let action = Action::Exact(
                 registry::stored_name(name).to_owned(),
                 self.fault_with_parameters(name)?,
