@@ -43,7 +43,7 @@ fn a_new_member_has_to_catch_up() {
         return;
     }
     let (code, text) = run(SYSTEM, "");
-    assert_eq!(code, 0, "{text}");
+    assert!(code == 0 && text.contains("unverified"), "{text}");
     let (code, text) = run(SYSTEM, "--set vary.mode=forget");
     assert!(code == 1 && text.contains("0 crashes"), "{text}");
 }
@@ -54,6 +54,23 @@ fn a_simulated_member_leaves_and_joins() {
     if require_python_servers() {
         let (code, text) = run(SYSTEM, "--on sim");
         assert_eq!(code, 0, "{text}");
+    }
+}
+
+#[test]
+#[cfg(target_arch = "x86_64")]
+fn a_removal_counts_only_once_the_list_shows_it() {
+    if !require_python_servers() {
+        return;
+    }
+    for (members, passes) in
+        [("n1, n22, http://{nodes.n3:{ip}}:80", true), ("n1 n2 n3", false), ("", false)]
+    {
+        let (code, text) = run(&format!("{SYSTEM}list = 'echo {members}'"), "--on sim");
+        assert!(
+            (code == 0) == passes && (passes || text.contains("`list` s")),
+            "{members}: {text}"
+        );
     }
 }
 

@@ -19,6 +19,9 @@ pub struct Membership {
     pub leave: Command,
     /// Succeeds once the stopped node may start as a member.
     pub join: Command,
+    /// Prints the name or the IP address of each member, as the node that it runs on knows them.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub list: Option<Command>,
     /// The start command of a node that has joined, if it differs.
     pub start: Option<Command>,
     /// Additional environment variables of such a node.

@@ -145,11 +145,14 @@ impl Operator {
             let run = Some(membership.command(is_undo, via));
             let step = Step { run, timeout: membership.timeout, ..Step::default() };
             let timeout = Timeout::or_default(step.timeout);
-            return self.logged(
-                &step,
-                subject,
-                self.run_for(&step, node, subject, timeout, &|| false),
-            );
+            let result = self.run_for(&step, node, subject, timeout, &|| false);
+            let output = self.logged(&step, subject, result)?;
+            // A node may become a member only by starting, so `join` proves nothing yet.
+            if membership.list.is_some() && !is_undo {
+                let list = Step { run: membership.list.clone(), ..step };
+                self.confirm_removal(&list, node, subject)?;
+            }
+            return Ok(output);
         }
         let fault = &self.config.description.faults[name];
         let run = if is_undo { fault.undo.clone() } else { Some(fault.run.clone()) };
@@ -173,6 +176,23 @@ impl Operator {
             keep_promise()?;
         }
         Ok(output)
+    }
+
+    /// The list has to name `via` itself, or an empty output would confirm every removal.
+    fn confirm_removal(&self, list: &Step, via: NodeId, subject: NodeId) -> Result<(), StepError> {
+        let (output, addresses) = (self.run_logged(list, via, &|| false)?, self.addresses_at(via));
+        let is_listed = |node: NodeId| {
+            let at = usize::from(node.0);
+            let names = [&*self.topology.nodes()[at].label.name, &addresses[at].ip().to_string()];
+            let mut words = output.split(|c: char| !c.is_alphanumeric() && !"._-".contains(c));
+            words.any(|word| names.contains(&word))
+        };
+        let why = match (is_listed(via), is_listed(subject)) {
+            (false, _) => format!("`list` shows neither the name nor the address of {via} itself"),
+            (true, true) => format!("`list` still shows {subject}"),
+            (true, false) => return Ok(()),
+        };
+        Err(StepError { step: shown(list), node: via, why, output })
     }
 
     /// As [`Self::run_fault`], with only the last line of the output.

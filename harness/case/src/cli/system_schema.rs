@@ -205,6 +205,7 @@ impl Types {
         table(&[
             ("leave", command, "The command that removes a node"),
             ("join", command, "The command that adds a stopped node"),
+            ("list", command, "The command that prints the members"),
             ("start", command, "The start command of a node that has joined"),
             ("environment", &named(text), "Environment variables of a node that has joined"),
             ("keep-data", switch, "Whether a removed node keeps its data"),

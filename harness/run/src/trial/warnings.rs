@@ -49,6 +49,7 @@ pub(super) fn of_site(site: &Site, dropped: &[&'static Entry]) -> Warnings {
 pub(super) fn of_setup(case: &TestCase, site: &Site) -> Warnings {
     let mut found = Warnings::default();
     found.note(Reason::NoTarget, nothing_to_partition(case));
+    found.note(Reason::Other, unverified_removals(case));
     found.warn(Reason::ClockAssumption, beyond_clock_bounds(case));
     found.warn(Reason::EnvironmentLimit, true_deadlines(case, site));
     found.warn(Reason::UnlistedServices, unlisted_services(case, site));
@@ -74,6 +75,15 @@ pub(super) fn of_setup(case: &TestCase, site: &Site) -> Warnings {
     );
     found.warn(Reason::AssertionsNotCollected, assertions::warning(case));
     found
+}
+
+fn unverified_removals(case: &TestCase) -> Option<String> {
+    let membership = case.system.configuration?.description.membership.as_ref()?;
+    let scenarios = case.scenarios();
+    let mut faults = scenarios.iter().flat_map(nemesis::scenario::Scenario::faults);
+    let removes = faults.any(|it| it.1.feature == Some(nemesis::registry::Feature::Membership));
+    (removes && membership.list.is_none())
+        .then(|| "removals of members are unverified: add `list` to [membership]".to_owned())
 }
 
 /// A protocol whose default fault is a partition has no default fault on one node.

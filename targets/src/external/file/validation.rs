@@ -231,6 +231,7 @@ impl<'a> Validation<'a> {
         for is_join in [false, true] {
             self.check_command(&membership.command(is_join, &self.labels[0].name))?;
         }
+        membership.list.iter().try_for_each(|list| self.check_command(list))?;
         let topology = self.file.topology(system.nodes.max(1));
         for member in membership.members(&topology) {
             let node = &topology.nodes()[usize::from(member.0)];
