@@ -46,11 +46,12 @@ impl Rate {
         let (mut low, mut high) = (0.0_f64, 1.0);
         for _ in 0..30 {
             let middle = low.midpoint(high);
-            *if self.chance_of_as_many_failures(middle) < SIGNIFICANCE {
-                &mut low
-            } else {
-                &mut high
-            } = middle;
+            // Only a scenario that has failed gets a rate, so of two failures only the second is
+            // evidence. With more, this bias is negligible.
+            let given = Self { failed: usize::from(self.failed == 2), ..self };
+            let limit = SIGNIFICANCE * given.chance_of_as_many_failures(middle);
+            *if self.chance_of_as_many_failures(middle) < limit { &mut low } else { &mut high } =
+                middle;
         }
         low
     }
@@ -82,7 +83,7 @@ mod tests {
         let needed = |failed, runs| Rate { failed, runs }.passes_needed();
         assert_eq!(
             [needed(10, 10), needed(3, 3), needed(5, 10), needed(2, 10)],
-            [10, 14, 23, 181].map(Some)
+            [10, 14, 23, 823].map(Some)
         );
         assert_eq!([needed(0, 0), needed(0, 10), needed(1, usize::MAX)], [None; 3]);
     }
