@@ -27,6 +27,7 @@
 //!   cluster    the one list of active faults, what they share, and their undo
 //!   mechanisms the active faults of the catalogue, and of steps without an entry in the registry
 //!   roster     the nodes of a run, and their limits
+//!   settings   the versions and settings of the nodes, and their allowed changes (pure)
 //!   script     faults in several steps that react to who leads (pure)
 //!   ledger     undo records, synced to disk before a fault is applied
 //!   agent      the watchdog that replays the ledger when the controller is gone
@@ -48,6 +49,8 @@ pub mod registry;
 mod roster;
 pub mod scenario;
 mod script;
+#[doc(hidden)]
+pub mod settings;
 pub mod shape;
 mod smaller;
 pub mod sweep;

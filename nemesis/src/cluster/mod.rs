@@ -45,7 +45,7 @@ pub(crate) use speed::Speed;
 use crate::ledger::{EntryId, Ledger, LedgerError, Undo};
 use crate::machine::Machine;
 use crate::roster::Roster;
-use crate::scenario::settings::ClusterSettings;
+use crate::settings::ClusterSettings;
 use serde_json::Value;
 use std::ops::{Index, IndexMut};
 use std::panic::AssertUnwindSafe;

@@ -6,8 +6,7 @@ use crate::cluster::{
     action_on, step_evidence,
 };
 use crate::fault::Need;
-use crate::scenario::Action;
-use crate::scenario::settings::Change;
+use crate::settings::Change;
 use serde_json::{Value, json};
 use targets_core::environment::FaultKind;
 use targets_core::links::NodeId;
@@ -53,7 +52,7 @@ pub(super) const DELETE: FaultType = FaultType {
 struct Shutdown {
     fault: &'static FaultType,
     node: NodeId,
-    /// See [`Action::setting_argument`].
+    /// Of an upgrade: `NAME VALUE`, or nothing for the next version.
     argument: String,
     change: Option<Change>,
     /// Whether another fault keeps the node stopped, and will start it.
@@ -71,10 +70,13 @@ impl Cluster<'_> {
 impl ActiveFault for Shutdown {
     fn apply(&mut self, cluster: &mut Cluster, id: u32, seen: Value) -> Result<(), Skip> {
         let Self { fault, node, .. } = *self;
-        let step = Action::Named(fault, self.argument.clone());
-        let text = format!("{} {node}{}", step.leading_words(), step.keeping());
+        let text = match self.argument.as_str() {
+            "" => format!("{} {node}", fault.name),
+            setting => format!("{} {node} with {setting}", RESTART.name),
+        };
         let settings = &cluster.settings;
-        let change = step.setting_argument().map(|it| settings.check(settings.resolve(node, it)?));
+        let change =
+            (*fault == UPGRADE).then(|| settings.check(settings.resolve(node, &self.argument)?));
         let mut action = action_on(FaultKind::Other, &[node]);
         (action.stops_nodes, action.is_gradual) = (true, true);
         // Stored simulations of a role's `upgrade` have to replay event for event.

@@ -1,9 +1,9 @@
 //! Finds the steps that can never begin, because of those before them.
 
-use super::settings::ClusterSettings;
 use super::step::FaultSelector;
 use super::{Action, Roster, Scenario, Step, StepKind, Target};
 use crate::registry::STOP;
+use crate::settings::ClusterSettings;
 use std::collections::BTreeMap;
 use targets_core::links::NodeId;
 

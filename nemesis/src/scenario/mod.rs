@@ -18,8 +18,6 @@ mod parse;
 mod print;
 mod schedule;
 #[doc(hidden)]
-pub mod settings;
-#[doc(hidden)]
 pub mod step;
 
 pub use crate::roster::Roster;

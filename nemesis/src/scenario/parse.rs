@@ -15,12 +15,12 @@ mod event;
 mod parameters;
 mod service;
 
-use super::settings::{ChangeError, ClusterSettings};
 use super::step::FaultSelector;
 use super::{Action, Audit, Relative, Roster, Scenario, Step, StepKind, Target, implicit_target};
 use crate::catalogue;
 use crate::fault::Fault;
 use crate::registry::{self, FaultType, Feature};
+use crate::settings::{ChangeError, ClusterSettings};
 use std::ops::Range;
 use targets_core::links::NodeId;
 use targets_core::node_names::selectors;

@@ -3,11 +3,11 @@
 //! with the rhythm of a plan.
 
 use super::parse::{check, default_target, is_free_name, target};
-use super::settings::ClusterSettings;
 use super::{Action, Roster, Scenario, Step, StepKind, Target, implicit_target};
 use crate::catalogue::Class;
 use crate::plan::{MIN_MAIN_PHASE_MS, PlanError, PlanOptions, windows};
 use crate::registry::{self, FaultSelection, FaultType, Feature, UPGRADE};
+use crate::settings::ClusterSettings;
 use crate::smaller::may_be_wiped;
 use std::collections::{BTreeMap, BTreeSet};
 use targets_core::links::NodeId;
@@ -120,8 +120,8 @@ fn gradual_upgrade(
     let detours_until = settings.remaining_changes();
     while let Some(change) = settings.draw(stream, groups.len() < detours_until) {
         match groups.last_mut().filter(|_| changes_members && settings.has_last_old_node()) {
-            Some(group) => group.push(settings.step(change)),
-            None => groups.push(vec![settings.step(change)]),
+            Some(group) => group.push(StepKind::of_change(change, &settings)),
+            None => groups.push(vec![StepKind::of_change(change, &settings)]),
         }
         settings.apply(change);
     }

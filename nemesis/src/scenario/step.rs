@@ -5,6 +5,7 @@ pub use super::directed::{Directed, Effect, Wording};
 use super::Roster;
 use crate::fault::{Fault, Need};
 use crate::registry::{self, DefaultTarget, FaultType, Feature, Verb};
+use crate::settings::{Change, ClusterSettings};
 use targets_core::events::{Context, Event};
 use targets_core::links::NodeId;
 use targets_core::persistence::Survivors;
@@ -327,6 +328,12 @@ pub fn implicit_target(fault: &FaultType, roster: &Roster) -> Target {
 }
 
 impl StepKind {
+    /// The step that makes a change to a cluster with these settings.
+    pub fn of_change(change: Change, settings: &ClusterSettings) -> Self {
+        let action = Action::Named(&registry::UPGRADE, settings.argument(change));
+        Self::Inject { action, target: Target::Nodes(vec![change.node]), length_ms: None }
+    }
+
     /// An audit that may stand anywhere in a scenario.
     pub fn audit(audit: Audit, roster: &Roster) -> Self {
         let restart = (Action::Kill, Target::Nodes(roster.victims()));

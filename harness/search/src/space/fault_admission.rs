@@ -3,9 +3,9 @@
 use super::profile::Profile;
 use nemesis::fault::Need;
 use nemesis::registry::{self, FaultType, Feature, Verb};
-use nemesis::scenario::settings::ClusterSettings;
 use nemesis::scenario::step::{Action, EventStep, Relative, StepKind, Target};
 use nemesis::scenario::{Audit, Roster};
+use nemesis::settings::ClusterSettings;
 use std::collections::BTreeSet;
 use targets_core::events::{Context, Event};
 

@@ -13,7 +13,9 @@ const LONG_PAUSE_MS: (u64, u64) = (5000, 45_000);
 impl Writer<'_> {
     pub(super) fn draw_change(&mut self) -> Option<StepKind> {
         let settings = &self.admission.settings;
-        settings.draw(&mut self.picker.stream, true).map(|change| settings.step(change))
+        settings
+            .draw(&mut self.picker.stream, true)
+            .map(|change| StepKind::of_change(change, settings))
     }
 
     fn change_one_node(&mut self) -> Option<()> {

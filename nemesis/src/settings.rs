@@ -1,8 +1,7 @@
 //! The versions and settings that the nodes have, and the changes that the system's file allows.
 //! The parser, the engine and the hunts all apply these rules. Not public API.
 
-use super::{Action, Roster, StepKind, Target};
-use crate::registry::UPGRADE;
+use crate::roster::Roster;
 use std::collections::BTreeMap;
 use targets_core::environment::SettingChange;
 use targets_core::links::NodeId;
@@ -25,7 +24,7 @@ pub struct ClusterSettings {
 #[derive(Clone, Copy, Debug)]
 #[doc(hidden)]
 pub struct Change {
-    node: NodeId,
+    pub(crate) node: NodeId,
     setting: usize,
     value: usize,
 }
@@ -163,19 +162,13 @@ impl ClusterSettings {
         stream.pick(if is_detour { &detours } else { &forward }).copied()
     }
 
-    /// An upgrade names no version, so that a finding can be verified with a fixed one.
-    pub fn step(&self, change: Change) -> StepKind {
+    /// The inverse of [`Self::resolve`]. An upgrade names no version, so that its finding can be
+    /// verified with a fixed one.
+    pub(crate) fn argument(&self, change: Change) -> String {
         let SettingChange { name, to, .. } = self.describe(change);
         let next = self.resolve(change.node, "");
         let is_next = next.is_ok_and(|it| (it.setting, it.value) == (change.setting, change.value));
-        StepKind::Inject {
-            action: Action::Named(
-                &UPGRADE,
-                if is_next { String::new() } else { format!("{name} {to}") },
-            ),
-            target: Target::Nodes(vec![change.node]),
-            length_ms: None,
-        }
+        if is_next { String::new() } else { format!("{name} {to}") }
     }
 
     pub(crate) fn describe(&self, Change { node, setting, value }: Change) -> SettingChange {
