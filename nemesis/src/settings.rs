@@ -36,6 +36,8 @@ pub enum ChangeError {
     UnknownName(String),
     #[error("only nodes with a `path` in [vary], or a role that has `upgrade`, can be upgraded")]
     NoPath,
+    #[error("restart has no parameters, and [vary] has no setting with `path` or `per-node`")]
+    NoSettings,
     #[error("the start of {0} does not use {{vary:{1}}}")]
     Unused(NodeId, String),
     #[error("{0} has {1}, which is not next to {2} in the path")]
@@ -82,6 +84,9 @@ impl ClusterSettings {
             let position = known.iter().position(|it| it == word);
             position.ok_or_else(|| ChangeError::UnknownName(unknown_name(kind, word, known)))
         };
+        if self.settings.is_empty() {
+            return Err(ChangeError::NoSettings);
+        }
         let names = Vec::from_iter(self.settings.iter().map(|it| it.name.clone()));
         let setting = find("per-node setting of [vary]", name, &names)?;
         if !self.settings[setting].nodes.contains(&node) {

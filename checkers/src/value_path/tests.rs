@@ -44,12 +44,18 @@ fn analyze(script: &str) -> ValuePaths {
         let markers = values.iter().filter_map(|it| Marker::new(7, *it)).collect();
         trace.push(TraceEvent { time_ns, node: position(words[0]), action, markers });
     }
-    let text = Value::from(events).to_string();
-    let history =
-        &import::read(text.as_bytes(), "", Format::Json, ImportOptions::default()).unwrap().history;
+    let read = |events: &[Value]| {
+        let text = json!(events).to_string();
+        import::read(text.as_bytes(), "", Format::Json, ImportOptions::default()).unwrap().history
+    };
+    let history = &read(&events);
+    // A counterexample need not have the newest write: none has that of the value 9.
+    for event in events.iter_mut().filter(|it| it["value"] == 9 && it["type"] == "ok") {
+        event["type"] = "fail".into();
+    }
     let judgement = checkers_linearizable::check(
         "",
-        history,
+        &read(&events),
         Object::Register,
         &Semantics::STRICT,
         &Budget::default(),
@@ -146,10 +152,6 @@ fn the_removal_of_a_replaced_value_is_not_blamed() {
             !path.sentence.contains("truncated") && path.node.as_deref() == Some("n3"),
             "{path:?}"
         );
-        assert_eq!(
-            path.sentence.starts_with("The same read missed the later value 3"),
-            outcome == "ok"
-        );
     }
 }
 
@@ -165,4 +167,11 @@ fn what_came_before_the_loss_is_named_too() {
         let sentence = &stale_read(first, synced, later, "n1").paths[0].sentence;
         assert!(sentence.contains(phrase), "{sentence}");
     }
+}
+
+#[test]
+fn a_sentence_about_a_later_write_says_so() {
+    let later = "n1 invoke write 9; n1 writes table 9; n1 ok write 9; n1 truncates log 2; ";
+    let sentence = &stale_read("", "n1 writes log 2; ", later, "n1").paths[0].sentence;
+    assert!(sentence.starts_with("The same read missed the later value 9. "), "{sentence}");
 }

@@ -26,18 +26,25 @@ pub fn data_folder(node: &NodeConfig) -> Result<String, String> {
     Ok(data.to_string_lossy().into_owned())
 }
 
-/// Writes the node's configuration files, unless it has them: servers rewrite theirs.
+/// Writes the node's configuration files, unless it has them: servers rewrite theirs. One whose
+/// template has changed with a setting is replaced.
 pub fn write_files(templates: &Templates, seat: Seat<'_>) -> Result<(), String> {
     for (name, template) in templates {
         let path = seat.file(name);
         let path = Path::new(&path);
-        if path.exists() {
+        let used = path.with_file_name(format!(
+            ".{}.template",
+            path.file_name().unwrap_or_default().display()
+        ));
+        if path.exists() && fs::read_to_string(&used).is_ok_and(|it| it == *template) {
             continue;
         }
         let text = seat.fill(&escape_foreign_braces(template));
         let text =
             text.map_err(|error| UnknownPlace { text: name.clone(), ..error }.to_string())?;
-        write_durably(path, &text).map_err(|error| format!("{}: {error}", path.display()))?;
+        write_durably(path, &text)
+            .and_then(|()| write_durably(&used, template))
+            .map_err(|error| format!("{}: {error}", path.display()))?;
     }
     Ok(())
 }

@@ -92,6 +92,7 @@ impl Environment for ServerWorld {
     fn start(&mut self, node: NodeId) -> Seen {
         let at = self.find("start", node, Some(false))?;
         self.launch(at, self.launches.nodes[at].clone());
+        self.launches.nodes[at].replaced_files.clear();
         self.greet(node);
         self.hub().into_iter().for_each(|hub| hub.node_starts(node));
         self.trace_node(node, format_args!("started"));
@@ -165,8 +166,12 @@ impl Environment for ServerWorld {
         let at = self.find("reconfigure", node, Some(false))?;
         self.hosts[at].settings.insert(name.to_owned(), value.to_owned());
         let launch = self.launches.launcher.launch(at, &self.hosts[at].settings);
-        self.launches.nodes[at] =
-            launch.map_err(|error| failed("reconfigure", node, &error.to_string()))?;
+        let mut launch = launch.map_err(|error| failed("reconfigure", node, &error.to_string()))?;
+        let previous = &mut self.launches.nodes[at];
+        let changed = launch.files.iter().filter(|it| !previous.files.contains(it));
+        launch.replaced_files = changed.map(|it| it.0.clone()).collect();
+        launch.replaced_files.append(&mut previous.replaced_files);
+        *previous = launch;
         Ok(())
     }
 

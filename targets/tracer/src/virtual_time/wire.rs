@@ -38,6 +38,8 @@ pub struct Launch {
     pub processes: Vec<ProcessSpec>,
     /// Paths and contents, written unless they exist.
     pub files: Vec<(String, String)>,
+    /// The paths among them that are written in any case, because a setting has changed them.
+    pub replaced_files: Vec<String>,
     /// The least and the most time that a sync takes.
     pub sync_us: (u32, u32),
     pub seed: u64,

@@ -112,6 +112,11 @@ pub(super) fn prepare_files(launch: &Launch, now: SystemTime) -> io::Result<()> 
         io::Result::Ok(())
     };
     create(Path::new(DATA_DIRECTORY), None)?;
+    launch
+        .replaced_files
+        .iter()
+        .filter(|it| Path::new(it).exists())
+        .try_for_each(fs::remove_file)?;
     launch.files.iter().try_for_each(|(path, text)| create(Path::new(path), Some(text)))?;
     if launch.hosts.is_empty() || Path::new(HOSTS_FILE).exists() || !fs::exists("/etc/hosts")? {
         return Ok(());
