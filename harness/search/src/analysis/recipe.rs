@@ -261,12 +261,16 @@ impl Recipe {
         }
         let last_ms = self.steps.iter().map(|step| step.healed_ms).max();
         script.steps.pop_if(|last| self.ends_at_once && *last == StepKind::Heal);
+        // A version outlasts its heal, so the time after that is a part of the fault.
+        let mut actions = self.steps.iter().filter_map(|step| step.kind.action());
+        let is_lasting = actions.any(|(action, _)| action.setting_argument().is_some());
+        let longest_ms = if is_lasting { u64::MAX } else { 5 * REST_MS };
         script.wait(match (last_ms, self.is_compact) {
             (Some(_), _) if self.ends_at_once => 0,
             (None, true) => self.warm_up_ms + 3 * REST_MS,
             (None, false) => self.main_ms,
             (Some(_), true) => REST_MS,
-            (Some(ms), false) => self.main_ms.saturating_sub(ms).clamp(REST_MS, 5 * REST_MS),
+            (Some(ms), false) => self.main_ms.saturating_sub(ms).clamp(REST_MS, longest_ms),
         });
         script.steps.push(StepKind::End);
         script
@@ -389,6 +393,15 @@ mod tests {
              kill n3 for 0.2s; wait 0.2s; heal; wait 1s; end"
         );
         assert!(!recipe.command().unwrap().contains(&"--seed".to_owned()));
+    }
+
+    #[test]
+    fn the_time_after_an_upgrade_is_kept() {
+        let mut recipe = recipe(&[("restart n1", 1000, 2000, &[1])]);
+        (recipe.main_ms, recipe.roster.upgradable) = (30_000, recipe.roster.victims());
+        assert!(recipe.lines().join("; ").ends_with("wait 5s; end"));
+        recipe.steps[0].kind = StepKind::parse("upgrade n1", &recipe.roster).unwrap();
+        assert!(recipe.lines().join("; ").ends_with("wait 28s; end"));
     }
 
     #[test]
