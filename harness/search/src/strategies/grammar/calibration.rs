@@ -126,8 +126,7 @@ impl Grammar {
         measure: &Measure<'_>,
     ) -> Option<Vec<WeakMoment>> {
         let mut draft = self.calibration_draft(&[Wait { ms: profile.warm_up_ms + 2000 }]);
-        // Mostly writes, so that the system also compacts its files.
-        (draft.spec.mark_values, draft.spec.mix) = (true, (1, 8, 1));
+        (draft.spec.mark_values, draft.spec.mix) = (true, super::weak_moments::MIX);
         let observed =
             measure(&self.admission.admit(draft).ok()?, Calibration::Tentative).ok()??;
         Some(harness_run::value_paths::read(observed.run.as_ref()?).weak_moments)

@@ -188,6 +188,8 @@ impl Grammar {
                     });
                 }
             }
+            // The moments are known to occur under the settings of the calibration.
+            Form::WeakMoments => configuration = None,
             Form::Recording if !picker.one_in(3) => {
                 let witness = work_list.draw_witness(&mut picker.stream);
                 configuration = witness.map_or(configuration, |it| it.configuration);
@@ -244,7 +246,13 @@ impl Grammar {
                     assignment.points.push((point.name.clone(), event));
                 }
             }
-            Form::WeakMoments => writer.crash_at_weak_moments()?,
+            Form::WeakMoments => {
+                writer.crash_at_weak_moments()?;
+                if case.workload.has("mix") {
+                    (draft.spec.mix, draft.spec.keys) =
+                        (weak_moments::MIX, Some(weak_moments::KEYS));
+                }
+            }
             Form::Mutation => mutate(&mut writer, parent?, row)?,
             Form::Contention => {
                 // A short hunt must not consist of cases without faults.

@@ -136,7 +136,7 @@ pub(super) const ROWS: &[Row] = &[
         .in_form(Form::Discovery),
     row("work-list", [20, 8], &[]).in_form(Form::Sweep),
     row("upgrades", [30, 40], &[]).under(STEADY, &[]).in_form(Form::Upgrade),
-    row("weak-moments", [2, 1], &[]).under(STEADY, &[Data::Wide]).in_form(Form::WeakMoments),
+    row("weak-moments", [2, 1], &[]).in_form(Form::WeakMoments),
     row("chains", [4, 24], &[
         at_once(&[Degradation], &[Leader, Any], &[Throughout]).times(0, 2),
         ANY_FAULT.times(1, 3),

@@ -8,6 +8,12 @@ use checkers_core::value_path::trace::{FileChange, Loss};
 use nemesis::scenario::step::{Action, EventStep, StepKind, Target};
 use targets_core::events::{Event, FileOperation, mask_path};
 
+/// Mostly writes, so that the system also compacts its files.
+pub(super) const MIX: (u32, u32, u32) = (1, 8, 1);
+
+/// So many that a later write seldom hides a loss.
+pub(super) const KEYS: u32 = 1000;
+
 const MOMENTS_PER_CASE: usize = 4;
 
 /// The length of the recording, in which each event came.
