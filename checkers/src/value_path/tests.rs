@@ -162,6 +162,7 @@ fn what_came_before_the_loss_is_named_too() {
         ("", "n1 truncates log 2; n1 writes log 2; n1 loses log 2; ", "n1 truncated log, and no"),
         ("n1 writes log; n1 fails -; ", "n1 fails -; ", "wrote on without truncating it"),
         ("", "n2 writes log 2; n2 loses log 2; ", "n2 lost every known copy there with the power"),
+        ("n1 loses log 5; n1 fails -; ", "n1 fails -; ", "wrote on without truncating it"),
         ("n2 writes log 1; ", "n2 gets n1 2; ", "it reached n2 only 0.001 s or more later"),
     ] {
         let sentence = &stale_read(first, synced, later, "n1").paths[0].sentence;

@@ -61,7 +61,9 @@ fn a_run_that_loses_a_write_shows_the_truncation_and_keeps_the_data() {
 #[test]
 fn a_run_of_crash_states_shows_the_path_in_the_state_that_has_failed() {
     let Some(directory) = store_with("unlink-first") else { return };
-    for text in outputs(&directory, &words("--keys 40 --time 3s --crash-states 300"), 1) {
+    // With this seed, the simulated unlink has the very time of the power failure.
+    let flags = words("--keys 40 --time 3s --crash-states 300 --seed 64471205");
+    for text in outputs(&directory, &flags, 1) {
         assert!(
             text.contains(
                 "n1 unlinked snapshot, and lost power while it was seen only in snapshot.new"

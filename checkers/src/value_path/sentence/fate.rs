@@ -140,8 +140,11 @@ impl Narrator<'_> {
             self.run.trace.events.iter().rev().filter(is_of_file).take_while(|it| !is_reset(it));
         let was_interrupted =
             self.journey.earlier_crashes.iter().filter(|it| it.node == written.node).any(|crash| {
-                earlier.clone().find(|it| it.time_ns <= crash.time_ns).and_then(file_change)
-                    == Some(&FileChange::Written)
+                let last = earlier.clone().find(|it| it.time_ns <= crash.time_ns);
+                matches!(
+                    last.and_then(file_change),
+                    Some(FileChange::Written | FileChange::Lost(Loss::Power))
+                )
             });
         let (name, file) = (self.run.name(written.node), file_name(path));
         self.clauses.extend(was_interrupted.then(|| {

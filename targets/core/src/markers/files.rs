@@ -105,11 +105,17 @@ pub struct FileMarkers {
     written: FxHashSet<Inode>,
     /// The whole trace of each level of crash states.
     levels: Vec<Trace>,
+    /// For each operation that has the time of the previous one, as simulated ones do: that time,
+    /// and the length of the trace before it.
+    ties: Vec<(u64, usize)>,
 }
 
 impl FileMarkers {
     /// `pending` already includes the operation.
     pub fn apply(&mut self, now_ns: u64, operation: &Operation, pending: &Pending) {
+        if now_ns == self.now_ns && self.trace.truncated_ns.is_none() {
+            self.ties.push((now_ns, self.trace.events.len()));
+        }
         self.now_ns = now_ns;
         match operation {
             _ if self.trace.truncated_ns.is_some() => {}
@@ -261,11 +267,19 @@ impl FileMarkers {
     }
 
     /// Goes back to an instant of the recording of a level. Gives the time of its power failure.
-    pub fn rewind(&mut self, level: usize, until_ns: u64, now_ns: u64) -> u64 {
+    pub fn rewind(
+        &mut self,
+        (level, until_ns, simultaneous): (usize, u64, usize),
+        now_ns: u64,
+    ) -> u64 {
         self.levels.push(std::mem::take(&mut self.trace));
         self.levels.truncate(level + 1);
         self.trace = self.levels.last().cloned().unwrap_or_default();
+        let ties = self.ties.iter().filter(|it| it.0 == until_ns).take(simultaneous);
+        let earlier = self.trace.events.iter().take(ties.last().map_or(0, |it| it.1));
+        let kept = Vec::from_iter(earlier.filter(|it| it.time_ns == until_ns).cloned());
         self.trace.rewind(until_ns);
+        kept.into_iter().for_each(|event| self.trace.push(event));
         until_ns.min(now_ns)
     }
 

@@ -215,10 +215,11 @@ pub struct Rewrite {
     /// Files that no image will have again.
     #[doc(hidden)]
     pub discarded: Vec<Inode>,
-    /// The level of the image's recording, and the time of its power failure.
+    /// The level of the image's recording, the time of its power failure, and how many operations
+    /// of that same time precede the failure.
     #[doc(hidden)]
     #[serde(default)]
-    pub instant: (usize, u64),
+    pub instant: (usize, u64, usize),
 }
 
 /// Moves a disk between crash states. Level 0 is the recording of a run, and each further level is
@@ -275,8 +276,10 @@ impl Rewinder {
             recording.undo(state.point).chain(space.rollback(&fates)).filter(is_visible),
         );
         let changes = Change::compose(changes.into_iter().chain(applied.iter().cloned()));
+        let earlier = recording.operations[..state.point].iter().rev();
+        let simultaneous = earlier.take_while(|it| it.0 == state.until_ns).count();
         (
-            Rewrite { changes, discarded, instant: (level, state.until_ns) },
+            Rewrite { changes, discarded, instant: (level, state.until_ns, simultaneous) },
             space.report(&fates),
             recording.event_at(state.point),
         )

@@ -9,10 +9,8 @@ use std::os::unix::fs::{MetadataExt, OpenOptionsExt};
 use targets_core::markers::FileMarkers;
 
 impl DiskLog {
-    pub(super) fn rewind_markers(&mut self, (level, until_ns): (usize, u64)) {
-        if let Some(time_ns) =
-            self.markers.as_mut().map(|it| it.rewind(level, until_ns, self.now_ns))
-        {
+    pub(super) fn rewind_markers(&mut self, instant: (usize, u64, usize)) {
+        if let Some(time_ns) = self.markers.as_mut().map(|it| it.rewind(instant, self.now_ns)) {
             self.scan_markers(time_ns, Loss::Power);
         }
     }
