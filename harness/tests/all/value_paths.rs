@@ -50,9 +50,10 @@ fn a_run_that_loses_a_write_shows_the_truncation_and_keeps_the_data() {
         let page = fs::read_to_string(run.join("report.html")).unwrap();
         assert!(text.contains(phrase) && page.contains(phrase), "{text}");
         let paths = fs::read(run.join("value-paths.json")).unwrap();
-        let weakest =
-            &serde_json::from_slice::<serde_json::Value>(&paths).unwrap()["weak_moments"][0];
-        assert_eq!(weakest["path"], "log", "{weakest}");
+        let moments = &serde_json::from_slice::<serde_json::Value>(&paths).unwrap()["weak_moments"];
+        // A compaction after the restart overwrites the last copy, which is weaker still.
+        let weakest = moments.as_array().unwrap().iter().find(|it| it["path"] != "snapshot.new");
+        assert_eq!(weakest.unwrap()["path"], "log", "{moments}");
         assert!(page.contains("arrived from a client") && page.contains("nearby I/O"));
         assert!(run.join("nodes/n1/data/log").exists());
     }
