@@ -1,6 +1,7 @@
 //! Checks batches, and scans if they are claimed to be atomic, as transactions.
 
 use super::accesses::{Access, AccessesByKey, Part, project};
+use super::pending_updates::PendingUpdates;
 use super::{Claims, LINEARIZABLE, Violation};
 use checkers_core::budget::Budget;
 use checkers_core::history::notes::Phase;
@@ -118,13 +119,16 @@ fn torn_in_final_state(
 }
 
 fn transactions(keys: &AccessesByKey, is_strict: bool, has_atomic_scans: bool) -> Vec<Part> {
-    let mut parts = BTreeMap::new();
+    let (mut parts, pending) = (BTreeMap::new(), is_strict.then(|| PendingUpdates::of(keys)));
     for (key, accesses) in keys {
         let absences = Absences::of(accesses, is_strict);
         for access in accesses.iter().filter(|it| it.outcome != EventType::Fail) {
-            let found = access
-                .reads
-                .and_then(|it| it.map(Value::from).or_else(|| absences.cause_for(access)));
+            let is_too_late = |update| {
+                pending.as_ref().is_some_and(|it| it.follows(update, access, has_atomic_scans))
+            };
+            let found = access.reads.and_then(|it| {
+                it.map(Value::from).or_else(|| absences.cause_for(access, is_too_late))
+            });
             let read = found.map(|value| (json!(["r", key, null]), json!(["r", key, value])));
             let write = access.unique_value().map(|value| json!(["w", key, value]));
             let name = (access.start(), (access.is_of_scan && !has_atomic_scans).then_some(*key));
@@ -159,10 +163,13 @@ impl Absences {
         Self([(0, replaced[0], Value::Null)].into_iter().chain(deletes).collect())
     }
 
-    /// Nothing if several fit. Such a read counts only in the check of its key.
-    fn cause_for(&self, read: &Access) -> Option<Value> {
+    /// Nothing if several fit, in which case the read counts only in the check of its key. If all
+    /// come too late, any of them shows the violation.
+    fn cause_for(&self, read: &Access, is_too_late: impl Fn(usize) -> bool) -> Option<Value> {
         let begun = &self.0[..self.0.partition_point(|it| it.0 < read.end())];
         let mut causes = begun.iter().filter(|it| read.start() < it.1);
-        causes.next().filter(|_| causes.next().is_none()).map(|it| it.2.clone())
+        let mut in_time = causes.clone().filter(|it| it.2.is_null() || !is_too_late(it.0));
+        let cause = in_time.next().or_else(|| causes.next());
+        cause.filter(|_| in_time.next().is_none()).map(|it| it.2.clone())
     }
 }

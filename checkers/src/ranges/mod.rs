@@ -7,6 +7,7 @@ mod absences;
 pub(crate) mod accesses;
 mod atomicity;
 mod keys;
+mod pending_updates;
 mod scans;
 #[cfg(test)]
 mod tests;

@@ -57,7 +57,18 @@ fn each_planted_bug_has_its_name() {
         }
     }
     let half = "batch - [[1,11],[2,21]] ?; scan - [1,3] [[1,11],[2,20]]";
+    let two_deletes = "write 3 30 -; batch - [[1,null],[2,21]] ?; batch - [[1,null],[3,31]] ?";
+    let [neither, second, scanned] = [
+        "read 1 - -; read 2 - 20; read 3 - 30",
+        "read 1 - -; read 2 - 20; read 3 - 31",
+        "scan - [1,4] [[2,20],[3,30]]",
+    ]
+    .map(|reads| &*format!("{two_deletes}; {reads}").leak());
     for (script, is_atomic, expected) in [
+        (neither, false, "torn-batch"),
+        (second, false, "valid"),
+        (scanned, false, "valid"),
+        (scanned, true, "non-atomic-scan"),
         ("batch - [[1,11],[2,21]] ?; read 1 - 11; read 2 - 20", false, "torn-batch"),
         ("batch - [[1,null],[2,21]] ?; read 1 - -; read 2 - 20", true, "torn-batch"),
         ("batch - [[1,11],[2,21]] ?; read 2 - 20; read 1 - 11", true, "valid"),
