@@ -13,6 +13,10 @@ use targets_core::seed::Stream;
 /// An argument chooses among so many of the latest saved values.
 const SAVED_MAX: usize = 4;
 
+/// Where the unique numbers of later phases begin. They have to fit a store of 32-bit integers.
+const UNIQUE_IN_FINALS: i64 = 1 << 29;
+const UNIQUE_AFTER_CRASH: i64 = 1 << 30;
+
 /// Whether the workload's operations are the user's.
 pub fn are_used_by(workload: &Workload) -> bool {
     workload.has(OPERATIONS_OPTION)
@@ -159,7 +163,8 @@ impl UserOperations {
     /// These operations with the saved values of a history, and unique numbers that it lacks.
     #[doc(hidden)]
     pub fn continuing(&self, history: &History) -> Self {
-        let last_unique = (1 << 41) + ((history.len() as i64) << 20);
+        let per_operation = self.all.iter().map(|it| count_unique(&it.1.value)).max().unwrap_or(0);
+        let last_unique = UNIQUE_AFTER_CRASH + per_operation * history.len() as i64;
         let mut operations = Self { last_unique, ..self.clone() };
         for event in history.events().iter().filter(|event| event.kind == EventType::Ok) {
             let mut saving = self.all.iter().filter(|(_, it)| !it.saves.is_empty());
@@ -205,7 +210,10 @@ impl UserOperations {
     /// The final operations of a key, or those without keys. Their unique numbers are above those
     /// of any run.
     pub(crate) fn finals(&mut self, key: Option<i64>, stream: &mut Stream) -> Vec<Op> {
-        self.last_unique = self.last_unique.max(1 << 40);
+        // Stored simulations, which have neither keys nor saved values, replay with these numbers.
+        let may_be_stored = self.all.iter().all(|(_, it)| !it.keyed && it.saves.is_empty());
+        let first = if may_be_stored { 1 << 40 } else { UNIQUE_IN_FINALS };
+        self.last_unique = self.last_unique.max(first);
         let is_wanted = |it: &UserOperation| it.is_final && it.keyed == key.is_some();
         let positions =
             Vec::from_iter((0..self.all.len()).filter(|at| is_wanted(&self.all[*at].1)));
@@ -283,6 +291,14 @@ fn range(template: &Value) -> Option<(i32, i32)> {
 
 fn choices(template: &Value) -> Option<&Vec<Value>> {
     template.as_object().filter(|table| table.len() == 1)?.get("one-of")?.as_array()
+}
+
+fn count_unique(template: &Value) -> i64 {
+    match template {
+        Value::Array(parts) => parts.iter().map(count_unique).sum(),
+        Value::Object(parts) => parts.values().map(count_unique).sum(),
+        _ => (template == "unique").into(),
+    }
 }
 
 fn can_generate(template: &Value) -> bool {

@@ -1,4 +1,4 @@
-"""The store of the guide "Write a model", on standard input."""
+"""The store of the guide "Write a model", on standard input. Its values have 32 bits."""
 
 import json
 import sqlite3
@@ -13,6 +13,7 @@ for request in map(json.loads, sys.stdin):
     elif request["value"]["Version"] != version:
         result = {"Err": "ErrVersion"}
     else:
-        db.execute("replace into kv values (?, ?, ?)", (request["key"], request["value"]["Value"], version + 1))
+        value = request["value"]["Value"] % 2**31
+        db.execute("replace into kv values (?, ?, ?)", (request["key"], value, version + 1))
         result = {"Err": "OK"}
     print(json.dumps({"id": request["id"], "type": "ok", "value": result}), flush=True)
