@@ -33,22 +33,23 @@ pub struct TracedRun<'a> {
     pub first_key: Option<i64>,
 }
 
-/// A system that cannot store markers fails before any fault, and never returns one. The
-/// violations of such a run say nothing about its plain values.
+/// A system that has never returned a marker may be unable to store one. Such a run counts only if
+/// it fails after a fault, has acknowledged a write, and has returned no other value instead.
 #[doc(hidden)]
 pub fn doubt_if_markers_do_not_fit(history: &History, judgements: &mut [Judgement]) {
-    let first_fault_ns = history.model().faults.first().map_or(u64::MAX, |it| it.began.time_ns);
-    let is_early = |it: &Judgement| match &it.verdict {
-        Verdict::Invalid { evidence } => evidence.span_ns().is_some_and(|it| it.1 < first_fault_ns),
-        _ => false,
-    };
-    if !judgements.iter().any(is_early) {
-        return;
-    }
+    let ends_ns = judgements.iter().filter_map(|it| match &it.verdict {
+        Verdict::Invalid { evidence } => Some(evidence.span_ns().map_or(u64::MAX, |it| it.1)),
+        _ => None,
+    });
+    let Some(failed_ns) = ends_ns.min() else { return };
     let run = TracedRun { history, trace: &Trace::default(), nodes: &[], first_key: Some(0) };
     let writes = writes::marked(&run);
-    let results = history.operations().iter().filter_map(|op| run.found_by(*op));
-    if writes.is_empty() || results.flat_map(|it| it.0).any(|it| writes.contains_key(&it)) {
+    let mut found = history.operations().iter().filter_map(|op| run.values_found_by(*op)).flatten();
+    let is_plain_loss = history.model().faults.iter().any(|it| it.began.time_ns <= failed_ns)
+        && writes.values().any(|it| it.acknowledged_ns.is_some())
+        && found.clone().next().is_none();
+    let is_written = |value| run.marker(value).is_some_and(|it| writes.contains_key(&it));
+    if writes.is_empty() || is_plain_loss || found.any(is_written) {
         return;
     }
     for judgement in

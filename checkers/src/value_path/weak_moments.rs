@@ -1,7 +1,7 @@
 //! The moments at which an acknowledged write has the fewest synced copies.
 
 use super::TracedRun;
-use super::writes::Write;
+use super::writes::{REPLACING_FUNCTIONS, Write};
 use checkers_core::value_path::WeakMoment;
 use checkers_core::value_path::marker::Marker;
 use checkers_core::value_path::trace::{Action, FileChange};
@@ -13,10 +13,9 @@ const MOMENTS_MAX: usize = 64;
 pub(super) fn find(run: &TracedRun<'_>, writes: &FxHashMap<Marker, Write>) -> Vec<WeakMoment> {
     let mut ordered = Vec::from_iter(writes);
     ordered.sort_by_key(|it| (it.1.key, it.1.invocation));
-    // A register may forget a value once another one is written.
     let replaced_ns = FxHashMap::from_iter(ordered.windows(2).filter_map(|pair| {
         let next = run.history.events()[pair[1].1.invocation];
-        let replaces = matches!(run.history.text(next.f), "write" | "cas" | "batch");
+        let replaces = REPLACING_FUNCTIONS.contains(&run.history.text(next.f));
         (replaces && pair[0].1.key == pair[1].1.key).then_some((pair[0].0, next.time_ns))
     }));
     let (mut synced, mut moments) =

@@ -9,6 +9,9 @@ use checkers_core::verdict::{Evidence, EvidenceOp};
 use checkers_core::watch::PUT;
 use rustc_hash::{FxHashMap, FxHashSet};
 
+/// After these, a key may forget its earlier value.
+pub(super) const REPLACING_FUNCTIONS: [&str; 4] = ["write", "cas", PUT, BATCH];
+
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Write {
     pub(super) key: i64,
@@ -61,7 +64,7 @@ impl MissedWrite<'_> {
 }
 
 impl TracedRun<'_> {
-    fn marker(&self, (key, value): (i64, i64)) -> Option<Marker> {
+    pub(super) fn marker(&self, (key, value): (i64, i64)) -> Option<Marker> {
         Marker::new(key.checked_add(self.first_key?)?, value)
     }
 
@@ -69,13 +72,18 @@ impl TracedRun<'_> {
         self.history.text(self.history.events()[op.invoke_index()].key?).parse().ok()
     }
 
-    /// The markers in the result of an operation that has read, and when it has returned.
-    pub(super) fn found_by(&self, op: Operation) -> Option<(Vec<Marker>, u64)> {
+    /// The keys and values in the result of an operation that has read.
+    pub(super) fn values_found_by(&self, op: Operation) -> Option<Vec<(i64, i64)>> {
         let end = Some(self.history.events()[op.complete_index()?])
             .filter(|it| it.kind == EventType::Ok)?;
         let (f, result) = (self.history.text(op.f()), self.history.datum(end.value).to_json());
-        let values = values_in_result(f, self.key_of(op).unwrap_or(0), &result)?;
-        Some((values.into_iter().filter_map(|it| self.marker(it)).collect(), end.time_ns))
+        values_in_result(f, self.key_of(op).unwrap_or(0), &result)
+    }
+
+    /// Their markers, and when it has returned.
+    pub(super) fn found_by(&self, op: Operation) -> Option<(Vec<Marker>, u64)> {
+        let markers = self.values_found_by(op)?.into_iter().filter_map(|it| self.marker(it));
+        Some((markers.collect(), self.history.events()[op.complete_index()?].time_ns))
     }
 }
 
@@ -148,7 +156,7 @@ pub(super) fn missed<'a>(
         let f = run.history.text(run.history.events()[other.invocation].f);
         other.key == write.key
             && other.invocation > write.invocation
-            && ["write", "cas", PUT, BATCH].contains(&f)
+            && REPLACING_FUNCTIONS.contains(&f)
     };
     let mut successors = Vec::from_iter(
         writes.iter().filter(|it| replaces(it.1) && !found.contains(it.0)).map(|it| (*it.0, *it.1)),

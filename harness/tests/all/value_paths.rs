@@ -79,7 +79,9 @@ fn a_store_of_32_bit_integers_is_not_blamed_for_the_markers() {
     let Some(directory) = store_with("none") else { return };
     let server = SERVER.replace("put(key, value,", "put(key, str(int(value) % 2**31),");
     fs::write(directory.path().join("store.py"), server).unwrap();
-    for text in outputs(&directory, &words("--faults none --time 2s"), 2) {
+    let after_fault = ["--scenario", "pause n1 for 0.1s; wait 2s; end"];
+    let flags = [&words("--faults none --time 2s")[..], &after_fault];
+    for text in flags.into_iter().flat_map(|it| outputs(&directory, it, 2)) {
         assert!(text.contains("run it without --mark-values"), "{text}");
         assert_eq!(tribunal(directory.path(), &["check", "latest"]).0, 2);
     }
