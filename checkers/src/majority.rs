@@ -71,7 +71,14 @@ fn changes(
 ) -> BTreeSet<(usize, usize, Option<Vec<String>>)> {
     let (model, mut changes) = (history.model(), BTreeSet::new());
     for fault in &model.faults {
-        let away = |action: &Option<FaultAction>| nodes_taken_away(action.clone()?, members);
+        // A node that joins during a partition reaches both sides.
+        let end = fault.ended.map_or(usize::MAX, |at| at.index);
+        let during = fault.began.index..end;
+        let is_resized = model.memberships.iter().any(|it| during.contains(&it.0.index));
+        let members = &members_at(history, members, fault.began.index);
+        let away = |action: &Option<FaultAction>| {
+            nodes_taken_away(action.clone().filter(|_| !is_resized)?, members)
+        };
         let requested = away(&fault.request.action);
         let applied =
             away(&fault.action).or(requested.clone()).filter(|_| fault.effect == Effect::Installed);
@@ -96,6 +103,8 @@ fn changes(
             .back
             .map(|at| at.index)
             .or_else(|| Some(from + history.events()[from..].iter().position(serves)?));
+        let leaving = model.memberships.iter().find(|it| it.0.index > from && it.1 == exit.node);
+        let back = back.into_iter().chain(leaving.map(|it| it.0.index)).min();
         changes.insert((from, from, None));
         changes.extend(back.map(|index| (index, from, Some(Vec::new()))));
     }
@@ -113,6 +122,7 @@ fn periods(history: &History, members: &[String], servers: &[String]) -> Vec<Per
             ended.events.end = index;
             periods.push(ended);
         }
+        let members = members_at(history, members, index);
         let is_minority =
             2 * away.len() < members.len() && away.iter().all(|it| members.contains(it));
         if is_minority && !away.is_empty() {
@@ -121,6 +131,11 @@ fn periods(history: &History, members: &[String], servers: &[String]) -> Vec<Per
     }
     periods.extend(current);
     periods
+}
+
+fn members_at(history: &History, nodes: &[String], index: usize) -> Vec<String> {
+    let outsiders = history.model().outsiders_at(index);
+    nodes.iter().filter(|it| !outsiders.contains(it)).cloned().collect()
 }
 
 fn nodes_taken_away(action: FaultAction, members: &[String]) -> Option<Vec<String>> {
@@ -153,7 +168,9 @@ fn judge_period(
     if !is_late(period.events.start, period.events.end - 1) {
         return None;
     }
-    let present = || nodes.iter().take(expected.nodes).filter(|it| !period.away.contains(*it));
+    let servers =
+        members_at(history, &nodes[..expected.nodes.min(nodes.len())], period.events.start);
+    let present = || servers.iter().filter(|it| !period.away.contains(*it));
     present().next()?;
     let (mut classes, mut open) = (<[Failures; 2]>::default(), BTreeMap::new());
     for index in period.events.clone().filter(|it| events[*it].process != Process::NEMESIS) {

@@ -28,6 +28,12 @@ pub struct Roster {
     pub members: Vec<NodeId>,
     /// Whether a removed member keeps its data.
     pub members_keep_data: bool,
+    /// The members that begin outside the cluster. Nothing if the cluster has a fixed size.
+    #[doc(hidden)]
+    pub spare_members: Option<Vec<NodeId>>,
+    /// Whether commands have to succeed once a new member runs.
+    #[doc(hidden)]
+    pub confirms_joins: bool,
     /// Whether the system is a user's. A fault of the leader then waits for an election, and the
     /// packets of clients are not corrupted.
     pub is_users_system: bool,
@@ -54,6 +60,15 @@ pub struct Roster {
     pub max_down: Option<u8>,
     /// The faults that are commands, each with its default target if it has one.
     pub commands: BTreeMap<String, Option<String>>,
+    /// The steps of those among them that are procedures.
+    #[doc(hidden)]
+    pub procedures: BTreeMap<String, String>,
+    /// Those that run on a stopped node.
+    #[doc(hidden)]
+    pub offline_commands: Vec<String>,
+    /// Those that are repeated if they fail.
+    #[doc(hidden)]
+    pub retried_commands: Vec<String>,
     /// The invariants that `assert` can name; the empty name stands for `verify`.
     pub invariants: Vec<String>,
 }
@@ -68,6 +83,20 @@ impl Roster {
     /// The nodes that faults may choose.
     pub fn victims(&self) -> Vec<NodeId> {
         (0..self.labels.len() as u8).map(NodeId).filter(|it| !self.spared.contains(it)).collect()
+    }
+
+    /// The same, except that faults do not choose these nodes, and quorums do not count them.
+    pub(crate) fn without(&self, outsiders: &[NodeId]) -> Self {
+        let mut roster = self.clone();
+        roster.spared.extend(outsiders);
+        roster.candidates.retain(|it| !outsiders.contains(it));
+        roster
+    }
+
+    /// The cluster as it starts.
+    #[doc(hidden)]
+    pub fn without_spare_members(&self) -> Self {
+        self.without(self.spare_members.as_deref().unwrap_or_default())
     }
 
     /// The nodes whose calls faults may choose.

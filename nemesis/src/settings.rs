@@ -1,4 +1,4 @@
-//! The versions and settings that the nodes have, and the changes that the system's file allows.
+//! Each node's version, settings and membership, and the changes that the system's file allows.
 //! The parser, the engine and the hunts all apply these rules. Not public API.
 
 use crate::roster::Roster;
@@ -12,12 +12,19 @@ use targets_core::user_input::unknown_name;
 /// One in so many random changes is not an upgrade, while both kinds are possible.
 const DETOUR_ODDS: u64 = 4;
 
+/// A member leaves only a cluster of so many, in which the others are a majority even if it exits
+/// before its removal is complete. Random changes also keep so many.
+pub(crate) const MEMBERS_MIN: u8 = 3;
+
 #[derive(Clone, Debug, Default)]
 #[doc(hidden)]
 pub struct ClusterSettings {
     settings: Vec<PerNodeSetting>,
     /// The position of each value that is not the initial one, by setting and node.
     changed: BTreeMap<(usize, NodeId), usize>,
+    /// The nodes that can be members.
+    eligible: Vec<NodeId>,
+    outsiders: Vec<NodeId>,
 }
 
 /// A new value for one node. Settings and values are given by their positions.
@@ -46,6 +53,12 @@ pub enum ChangeError {
     NoRollback,
     #[error("`rollback` is \"while-mixed\", and no node has {0} any more")]
     NotMixed(String),
+    #[error("{0} is not a member of the cluster")]
+    NotMember(NodeId),
+    #[error("{0} is not a spare or decommissioned node")]
+    NotOutside(NodeId),
+    #[error("a node can leave only a cluster of at least {MEMBERS_MIN} members")]
+    TooFewMembers,
 }
 
 impl ClusterSettings {
@@ -61,15 +74,74 @@ impl ClusterSettings {
                 nodes: roster.upgradable.clone(),
             });
         }
-        Self { settings, changed: BTreeMap::new() }
+        let outsiders = roster.spare_members.clone().unwrap_or_default();
+        Self { settings, changed: BTreeMap::new(), eligible: roster.members.clone(), outsiders }
+    }
+
+    /// The nodes that have left the cluster, or have not joined it yet.
+    pub fn outsiders(&self) -> &[NodeId] {
+        &self.outsiders
+    }
+
+    fn members(&self) -> Vec<NodeId> {
+        self.eligible.iter().copied().filter(|it| !self.outsiders.contains(it)).collect()
+    }
+
+    pub fn may_lose_member(&self) -> bool {
+        self.members().len() >= MEMBERS_MIN.into()
+    }
+
+    /// The nodes that a random change may add, or else remove.
+    pub fn movable_nodes(&self, joins: bool) -> Vec<NodeId> {
+        let removable = Some(self.members()).filter(|it| it.len() > MEMBERS_MIN.into());
+        if joins { self.outsiders.clone() } else { removable.unwrap_or_default() }
+    }
+
+    /// The state after these nodes have joined or left in turn.
+    pub fn after_moving(&self, nodes: &[NodeId], joins: bool) -> Result<Self, ChangeError> {
+        let mut next = self.clone();
+        for &node in nodes {
+            match joins {
+                true if !next.outsiders.contains(&node) => {
+                    return Err(ChangeError::NotOutside(node));
+                }
+                true => next.changes_to_join(node).into_iter().for_each(|it| next.apply(it)),
+                false if !next.members().contains(&node) => {
+                    return Err(ChangeError::NotMember(node));
+                }
+                false if !next.may_lose_member() => return Err(ChangeError::TooFewMembers),
+                false => {}
+            }
+            next.set_member(node, joins);
+        }
+        Ok(next)
+    }
+
+    pub(crate) fn set_member(&mut self, node: NodeId, is_member: bool) {
+        self.outsiders.retain(|it| *it != node);
+        self.outsiders.extend((!is_member).then_some(node));
+        self.outsiders.sort_unstable();
+    }
+
+    /// A node joins with the oldest version of the members, or with the one after it.
+    pub(crate) fn changes_to_join(&self, node: NodeId) -> Vec<Change> {
+        let change = |(setting, it): (usize, &PerNodeSetting)| {
+            it.path.filter(|_| it.nodes.contains(&node))?;
+            let oldest = self.values(setting).filter(|it| it.0 != node).map(|it| it.1).min()?;
+            let value = self.value(setting, node).clamp(oldest, oldest + 1);
+            (value != self.value(setting, node)).then_some(Change { node, setting, value })
+        };
+        self.settings.iter().enumerate().filter_map(change).collect()
     }
 
     fn value(&self, setting: usize, node: NodeId) -> usize {
         self.changed.get(&(setting, node)).copied().unwrap_or(self.settings[setting].initial)
     }
 
+    /// Of the nodes in the cluster.
     fn values(&self, setting: usize) -> impl Iterator<Item = (NodeId, usize)> + Clone {
-        self.settings[setting].nodes.iter().map(move |node| (*node, self.value(setting, *node)))
+        let nodes = self.settings[setting].nodes.iter().filter(|it| !self.outsiders.contains(it));
+        nodes.map(move |node| (*node, self.value(setting, *node)))
     }
 
     /// What a step asks of a node: `NAME VALUE`, or nothing for its next version.
@@ -130,7 +202,7 @@ impl ClusterSettings {
         })
     }
 
-    /// Whether one node alone keeps an upgrade incomplete. Once removed, it could not join again.
+    /// Whether one node alone keeps an upgrade incomplete. Its removal would complete that.
     pub fn has_last_old_node(&self) -> bool {
         (0..self.settings.len()).any(|setting| {
             let values = self.values(setting).map(|it| it.1);
@@ -138,6 +210,12 @@ impl ClusterSettings {
             self.settings[setting].path.is_some_and(|it| it != Rollback::Always)
                 && values.filter(|it| Some(*it) < newest).count() == 1
         })
+    }
+
+    /// Whether this node has another version than in `earlier`.
+    pub(crate) fn has_other_version(&self, earlier: &Self, node: NodeId) -> bool {
+        let mut paths = (0..self.settings.len()).filter(|it| self.settings[*it].path.is_some());
+        paths.any(|it| self.value(it, node) != earlier.value(it, node))
     }
 
     /// How many changes take each node to its last version, and change its other settings once.

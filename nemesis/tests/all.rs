@@ -4,6 +4,7 @@
 mod adapt;
 mod crashed;
 mod engine;
+mod maintenance;
 mod plans;
 mod registry;
 mod removal;

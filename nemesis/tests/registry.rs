@@ -77,7 +77,8 @@ fn run(faults: &str, steps: &str, seed: Seed) -> (Vec<(String, Step, Value)>, Ve
 
 #[test]
 fn every_fault_takes_effect_at_random_as_a_step_and_at_an_event() {
-    for fault in registry::all() {
+    // The others need spare nodes; see `maintenance.rs`.
+    for fault in registry::all().iter().filter(|it| !it.resizes_cluster()) {
         let name = registry::display_name(fault.name);
         let at_event = format!("after transfer: {name}");
         for (faults, steps) in [(name, ""), ("none", name), ("none", &at_event)] {
@@ -158,7 +159,11 @@ fn an_exclusion_also_removes_the_faults_that_include_it() {
     for fault in registry::all() {
         assert!(fault.includes.iter().all(|name| registry::find(name).is_some()), "{}", fault.name);
         let is_excluded = roster(5).select_faults(&values("-kill")).unwrap().excludes(fault.name);
-        assert!(is_excluded || fault.is_shutdown() || !kills(fault.name), "{}", fault.name);
+        assert!(
+            is_excluded || fault.is_shutdown() || fault.name == "add-member" || !kills(fault.name),
+            "{}",
+            fault.name
+        );
     }
 }
 

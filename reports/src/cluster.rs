@@ -24,6 +24,8 @@ pub(crate) enum State {
     Paused,
     Down,
     Crashed,
+    /// Not a member of the cluster.
+    Outside,
 }
 
 impl State {
@@ -34,6 +36,7 @@ impl State {
             Self::Paused => "paused",
             Self::Down => "down",
             Self::Crashed => "crashed",
+            Self::Outside => "non-member",
         }
     }
 }
@@ -102,6 +105,7 @@ impl<'a> Cluster<'a> {
             }
         }
         cluster.add_crashes(operations, happenings);
+        cluster.add_outsiders(operations);
         cluster.add_leaders(operations.end_ns, happenings);
         cluster
     }
@@ -122,6 +126,16 @@ impl<'a> Cluster<'a> {
                 signs.chain(death.back_ns.or(settled_ns)).filter(|ns| *ns > start_ns).min();
             let end_ns = end_ns.unwrap_or(operations.end_ns);
             self.spans[node].push(Span { start_ns, end_ns, state: State::Crashed });
+        }
+    }
+
+    fn add_outsiders(&mut self, operations: &Operations<'_>) {
+        let mut ends_ns = vec![operations.end_ns; self.nodes.len()];
+        for (at, name, is_member) in operations.history.model().memberships.iter().rev() {
+            let Some(node) = self.position(name) else { continue };
+            let end_ns = std::mem::replace(&mut ends_ns[node], at.time_ns);
+            let span = Span { start_ns: at.time_ns, end_ns, state: State::Outside };
+            self.spans[node].extend((!is_member).then_some(span));
         }
     }
 

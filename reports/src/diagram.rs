@@ -102,7 +102,7 @@ fn layout(count: usize, height: f64) -> Vec<(i32, i32)> {
 
 fn summary(cluster: &Cluster<'_>, time_ns: u64, links: &[Link]) -> String {
     let mut parts = Vec::new();
-    for state in [State::Leader, State::Paused, State::Down, State::Crashed] {
+    for state in [State::Leader, State::Paused, State::Down, State::Crashed, State::Outside] {
         let nodes = cluster.nodes.iter().enumerate();
         let nodes = nodes.filter(|(node, _)| cluster.states_at(*node, time_ns).contains(&state));
         let names: Vec<&str> = nodes.map(|(_, name)| name.as_str()).collect();

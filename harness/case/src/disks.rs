@@ -23,6 +23,7 @@ impl TestCase {
         let reasons = [
             (!self.target.system.is_a_program(), "it needs a system file"),
             (!self.roster().spared.is_empty(), "it kills every node, and some are spared"),
+            (!self.spare_members().is_empty(), "it starts every node, and some are not members"),
             (self.spec.compose.is_some(), "Compose projects are not supported"),
             (self.workload.uses_revisions(), "revisions and leases differ after a rewind"),
             (

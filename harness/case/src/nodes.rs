@@ -33,6 +33,17 @@ impl TestCase {
             .map_or(nodes, |it| it.description.topology(nodes).client_nodes().min(nodes))
     }
 
+    /// The same without the spare nodes.
+    pub fn initial_client_nodes(&self) -> u8 {
+        self.spare_members().iter().fold(self.client_nodes(), |count, spare| count.min(spare.0))
+    }
+
+    /// The nodes that do not start with the cluster.
+    pub fn spare_members(&self) -> Vec<NodeId> {
+        let file = self.system.configuration.map(|it| &it.description);
+        file.map(|it| it.spare_members(&it.topology(self.spec.nodes))).unwrap_or_default()
+    }
+
     /// The names of all nodes.
     pub fn node_names(&self) -> Vec<String> {
         self.roster().labels.into_iter().map(|label| label.name).collect()
@@ -87,6 +98,9 @@ pub(super) fn roster(config: Option<&SystemConfig>, spec: &CaseSpec) -> Roster {
             if let Some(membership) = file.and_then(|file| file.membership.as_ref()) {
                 roster.members = membership.members(&topology);
                 roster.members_keep_data = membership.keep_data;
+                roster.spare_members =
+                    membership.initial.and(file).map(|it| it.spare_members(&topology));
+                roster.confirms_joins = membership.joined.is_some() || membership.list.is_some();
             }
             roster
         }
@@ -109,7 +123,11 @@ pub(super) fn roster(config: Option<&SystemConfig>, spec: &CaseSpec) -> Roster {
         let unnamed = (!cluster.verify.is_empty()).then(String::new);
         roster.invariants = cluster.assert.keys().cloned().chain(unnamed).collect();
     }
-    let commands = file.iter().flat_map(|file| &file.faults);
-    roster.commands = commands.map(|(name, fault)| (name.clone(), fault.on.clone())).collect();
+    for (name, fault) in file.iter().flat_map(|file| &file.faults) {
+        roster.commands.insert(name.clone(), fault.on.clone());
+        roster.procedures.extend(fault.steps.clone().map(|steps| (name.clone(), steps)));
+        roster.offline_commands.extend(fault.is_offline().then(|| name.clone()));
+        roster.retried_commands.extend(fault.retry.then(|| name.clone()));
+    }
     roster
 }

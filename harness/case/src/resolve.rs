@@ -89,7 +89,10 @@ impl TestCase {
         let values = registry::expand_default(&spec.faults, &defaults, &roster.commands);
         let selection = roster.select_faults(&values).map_err(|error| refuse(&error, ""))?;
         let faults = selection
-            .planned(roster.victims().len() as u8, &offered(supported, target))
+            .planned(
+                roster.without_spare_members().victims().len() as u8,
+                &offered(supported, target),
+            )
             .map_err(|error| refuse(&error, &format!(" with --on {environment}")))?;
         spec.faults = selection.values();
         if spec.time.is_zero() {
@@ -233,7 +236,8 @@ impl TestCase {
     /// The faults of the run, as drawn from the seed, among those that the environment offers.
     pub fn draw_plan(&self, offered: &[&'static Entry]) -> Result<Vec<PlannedFault>, Failure> {
         let names: Vec<String> = offered.iter().map(|entry| entry.name.to_owned()).collect();
-        let (victims, main_phase_ms) = (self.roster().victims(), self.spec.time.as_millis() as u64);
+        let (victims, main_phase_ms) =
+            (self.roster().without_spare_members().victims(), self.spec.time.as_millis() as u64);
         let mut stream = self.seed.stream("fault plan");
         let mut draw = |names: &[String]| {
             plan_among(names, &victims, main_phase_ms, self.plan_options(), &mut stream)

@@ -14,6 +14,7 @@ pub(super) fn dry_run(mut case: TestCase) -> Result<Ending, Failure> {
     let case = &mut case;
     let words = case.portable_words();
     let preview = case.environment.backend.preview(case.environment.argument(), case.system)?;
+    harness_run::needs::check_later_programs(case)?;
     case.install_node_names();
     let mut warnings = leader_faults::leave_out(case)?;
     add_ignored_settings(&mut warnings, case);

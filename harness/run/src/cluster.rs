@@ -12,6 +12,7 @@ use nemesis::sweep;
 use nix::sys::statvfs::statvfs;
 use std::fs;
 use std::net::SocketAddr;
+use std::os::unix::fs::PermissionsExt;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -25,6 +26,7 @@ use targets_core::node::NodeConfig;
 use targets_core::protocol::Note;
 use targets_core::threads;
 use targets_linux::child_watch::ChildWatch;
+use targets_linux::cluster::shell::SHARED_DIRECTORY;
 use targets_linux::cluster::{
     ClientsNetwork, ClusterSpec, Deployment, NodeFile, NodeSpec, RealCluster,
 };
@@ -68,6 +70,7 @@ pub fn start_with(
     spec.node_specs = node_specs(case);
     spec.environment = vec![(sweep::RUN_TAG.into(), tag.into())];
     spec.environment.extend(case.spec.coverage.then(|| (AWAITS_TRACER.into(), "1".into())));
+    create_shared_directory(case, run)?;
     let mut environment =
         deployment.build(spec).map_err(|error| Failure::SetUp(error.to_string()))?;
     let capabilities = deployment.capabilities();
@@ -99,11 +102,12 @@ pub fn start_with(
     }
     let steps = ClusterSteps::new(case, run, &environment);
     let all: Vec<NodeId> = (0..case.spec.nodes).map(NodeId).collect();
+    let spares = case.spare_members();
     // Crash states cover the initialization too.
     let prepares =
         case.environment.backend.uses_local_programs() && case.spec.crash_states.is_none();
     if let Some(steps) = steps.as_ref().filter(|_| prepares) {
-        for node in &all {
+        for node in all.iter().filter(|it| !spares.contains(it)) {
             let data = folder(run)?.join("nodes").join(node.to_string()).join("data");
             steps.prepare(*node, &data, interrupted)?;
         }
@@ -111,7 +115,11 @@ pub fn start_with(
     let elects = case.target.elects && deployment.announces_leader();
     let order = case.description().map(|it| it.description.topology(nodes).start_order());
     let mut news = Vec::new();
-    for group in order.filter(|groups| groups.len() > 1).unwrap_or(vec![all]) {
+    for spare in &spares {
+        environment.set_up_spare(*spare).map_err(|error| Failure::SetUp(error.to_string()))?;
+    }
+    for mut group in order.filter(|groups| groups.len() > 1).unwrap_or(vec![all]) {
+        group.retain(|it| !spares.contains(it));
         for started in environment.start_together(&group) {
             started.map_err(|error| Failure::SetUp(error.to_string()))?;
         }
@@ -127,6 +135,18 @@ pub fn start_with(
     let addresses = environment.addresses().into();
     let network = environment.clients_network();
     Ok((Cluster { environment, addresses, network, news }, steps))
+}
+
+/// Only if a command uses it. Servers may write their backups there as other users.
+fn create_shared_directory(case: &TestCase, run: &RunDir) -> Result<(), Failure> {
+    let mut faults = case.system.configuration.iter().flat_map(|it| it.description.faults.values());
+    if !faults.any(targets::external::FaultCommand::uses_shared_directory) {
+        return Ok(());
+    }
+    let path = run.file("nodes").join(SHARED_DIRECTORY);
+    fs::create_dir_all(&path)
+        .and_then(|()| fs::set_permissions(&path, PermissionsExt::from_mode(0o1777)))
+        .map_err(|error| Failure::SetUp(format!("cannot create {}: {error}", path.display())))
 }
 
 /// The observer of the nodes' child processes. Bundled systems start none.
@@ -194,8 +214,11 @@ pub fn remove_data(case: &TestCase, run: &RunDir) {
     }
 }
 
-/// The same for their configuration files alone, which may hold secrets.
+/// The same for their configuration files and `{shared}` alone, which may hold secrets.
 pub(crate) fn remove_configuration(case: &TestCase, run: &RunDir) {
+    if !case.spec.keep_data {
+        let _ = fs::remove_dir_all(run.file("nodes").join(SHARED_DIRECTORY));
+    }
     for node in (0..case.spec.nodes).map(NodeId).filter(|_| !case.spec.keep_data) {
         let _ = fs::remove_dir_all(run.file("nodes").join(node.to_string()).join(CONFIG_DIRECTORY));
     }

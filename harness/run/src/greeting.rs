@@ -23,7 +23,7 @@ pub fn greet(case: &TestCase, addresses: &Arc<[SocketAddr]>, log: &Path) -> Resu
     let interface = case.client_interface();
     let options = ClientOptions { op_timeout: case.spec.op_timeout, ..Default::default() };
     let seat = ClientSeat { interface, addresses, options, log, tap: None };
-    let silence = await_answers(case.target.system, seat, case.client_nodes());
+    let silence = await_answers(case.target.system, seat, case.initial_client_nodes());
     let Some(silence) = silence.map_err(Failure::SetUp)? else {
         return Ok(());
     };

@@ -267,3 +267,14 @@ fn a_host_that_cannot_be_reached_is_named_with_the_next_step() {
         "{text}"
     );
 }
+
+#[test]
+fn hosts_join_leave_and_share_a_directory() {
+    let Some(staging) = Staging::set_up() else { return };
+    let text = "hosts = ['a', 'b', 'c']\nfaults = ['kill', 'commands']\n";
+    fs::write(staging.folder.path().join("staging.toml"), text).expect("a file");
+    let run = super::membership::describe_maintenance(staging.folder.path(), "python3", "");
+    let output = staging.tribunal(&run).arg("--on=ssh:staging.toml").output().expect("it starts");
+    assert!(output.status.success(), "{}", crate::your_system::said(&output));
+    assert!(within(30, || HOSTS.iter().all(|host| Staging::processes(host).is_empty())));
+}

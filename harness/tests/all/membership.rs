@@ -1,4 +1,4 @@
-//! Membership changes of a user's system, with a planted bug.
+//! Membership changes of a user's system, with planted bugs.
 
 #![allow(clippy::unwrap_used, reason = "helpers of tests may panic as tests do")]
 
@@ -6,13 +6,14 @@ use crate::support::machine::require_python_servers;
 use crate::support::{tribunal, words};
 use crate::your_system::SERVERS;
 use std::fs;
+use std::path::Path;
 
 const SYSTEM: &str = r#"
 [system]
 name = "members"
 start = "python3 members.py {data} {ip} {nodes.n1:{ip}} new"
 claims = "convergence"
-environment.PEERS = "{peers:{ip}}"
+environment.PEERS = "{members:{ip}}"
 [vary]
 mode = ["join", "forget"]
 [client]
@@ -24,8 +25,42 @@ leave = "python3 members.py leave {nodes.n1:{ip}} {ip}"
 join = "python3 members.py add {nodes.n1:{ip}} {ip}"
 start = "python3 members.py {data} {ip} {nodes.n1:{ip}} {vary:mode}"
 "#;
+const LIST: &str = "list = 'python3 members.py list {nodes.n1:{ip}} {ip}'";
+
+/// Writes a system with a spare node and a procedure, and gives the arguments of a valid run.
+pub(super) fn describe_maintenance(
+    directory: &Path,
+    python: &str,
+    keys: &str,
+) -> Vec<&'static str> {
+    // The server starts again only if `load` finds what `save` has made, and deletes its identity.
+    let faults = r#"
+[faults]
+save.run = "python3 -c 'import os; os.mkdir(\"{shared}/a\")'"
+load.run = "python3 -c 'import os; os.rmdir(\"{shared}/a\"); os.rmdir(\"{data}/identity1\")'"
+load.when = "stopped"
+restore.steps = "save n1; kill {name}; load {name}"
+"#;
+    let server = directory.join("members.py");
+    fs::copy(format!("{SERVERS}/members.py"), &server).unwrap();
+    let system = format!("{SYSTEM}{LIST}\ninitial = 2{faults}")
+        .replace("python3", python)
+        .replace("members.py", server.to_str().unwrap())
+        .replace("[vary]", &format!("{keys}\n[vary]"));
+    fs::write(directory.join("tribunal.toml"), system).unwrap();
+    let steps = "wait 1s; add-member n3; restore n3; decommission n2; wait 2s; end";
+    [
+        words("run tribunal.toml --time 5m --rate 10 --clients 2 --op-timeout 20s --scenario"),
+        vec![steps],
+    ]
+    .concat()
+}
 
 fn run(system: &str, flags: &str) -> (i32, String) {
+    run_steps(system, flags, "wait 2s; remove-member n2; heal; wait 1s; end")
+}
+
+fn run_steps(system: &str, flags: &str, steps: &str) -> (i32, String) {
     let directory = tempfile::tempdir().unwrap();
     fs::copy(format!("{SERVERS}/members.py"), directory.path().join("members.py")).unwrap();
     fs::write(directory.path().join("tribunal.toml"), system).unwrap();
@@ -33,8 +68,8 @@ fn run(system: &str, flags: &str) -> (i32, String) {
         "run {flags} --time 1m --rate 30 --clients 3 --ops-per-key 8..10 --settle 100ms \
          --check converge-within=1s --scenario"
     );
-    let steps = "wait 2s; remove-member n2; heal; wait 1s; end";
-    tribunal(directory.path(), &[words(&flags), vec![steps]].concat())
+    let (code, text) = tribunal(directory.path(), &[words(&flags), vec![steps]].concat());
+    (code, Vec::from_iter(text.split_whitespace().filter(|it| *it != "│")).join(" "))
 }
 
 #[test]
@@ -59,18 +94,54 @@ fn a_simulated_member_leaves_and_joins() {
 
 #[test]
 #[cfg(target_arch = "x86_64")]
-fn a_removal_counts_only_once_the_list_shows_it() {
+fn a_change_counts_only_once_the_list_shows_it() {
     if !require_python_servers() {
         return;
     }
-    for (members, passes) in
-        [("n1, n22, http://{nodes.n3:{ip}}:80", true), ("n1 n2 n3", false), ("", false)]
+    for (list, why) in [
+        ("echo n1 n2 n3", "`list` shows n2"),
+        ("echo n1, n22, http://{nodes.n3:{ip}}:80", "`list` lacks the member n2"),
+        ("true", "`list` shows neither"),
+    ] {
+        let system = SYSTEM.replace("leave = ", "leave = 'true' #");
+        let (code, text) = run(&format!("{system}list = '{list}'"), "--on sim");
+        assert!(code > 1 && text.contains(why), "{list}: {text}");
+    }
+}
+
+#[test]
+#[cfg(target_arch = "x86_64")]
+fn a_cluster_grows_and_shrinks_and_its_planted_bugs_are_found() {
+    if !require_python_servers() {
+        return;
+    }
+    let steps = "wait 1s; add-member n4; decommission n2; heal; add-member; decommission n3; \
+                 add-member n5; wait 1s; end";
+    for (bug, mode, expected, phrase) in [
+        ("none", "join", 0, "5 observed"),
+        ("none", "forget", 1, "n5"),
+        ("returns", "join", 1, "`list` shows n3"),
+    ] {
+        let system = SYSTEM.replace("[vary]", &format!("environment.BUG = '{bug}'\n[vary]"));
+        let flags = format!("--on sim --nodes 5 --set vary.mode={mode} --verbose");
+        let (code, text) = run_steps(&format!("{system}{LIST}\ninitial = 3"), &flags, steps);
+        assert!(code == expected && text.contains(phrase), "{bug} {mode}: {text}");
+    }
+}
+
+#[test]
+#[cfg(target_arch = "x86_64")]
+fn a_message_that_the_old_version_cannot_read_is_found_only_in_a_mixed_cluster() {
+    let versions =
+        "environment.VERSION = '{vary:version}'\n[vary]\nversion = { path = ['1', '2'] }";
+    let system = SYSTEM.replace("[vary]", versions);
+    for (nodes, expected) in
+        [("all", 0), ("n1", 1)].into_iter().filter(|_| require_python_servers())
     {
-        let (code, text) = run(&format!("{SYSTEM}list = 'echo {members}'"), "--on sim");
-        assert!(
-            (code == 0) == passes && (passes || text.contains("`list` s")),
-            "{members}: {text}"
-        );
+        // This store has no files, so it is upgraded before its first write.
+        let steps = format!("stop all; upgrade {nodes}; heal; wait 3s; end");
+        let (code, text) = run_steps(&system, "--on sim --check durability=false", &steps);
+        assert_eq!(code, expected, "{nodes}: {text}");
     }
 }
 
@@ -80,6 +151,9 @@ fn mistakes_are_refused_before_the_run() {
         (SYSTEM.replace("join = ", "# "), "", "missing field `join`"),
         (SYSTEM.replace("leave {", "leave {via:{ipp}} {"), "", "{ipp}"),
         (format!("{SYSTEM}on = 'db'"), "", "db"),
+        (format!("{SYSTEM}initial = 0"), "", "nonzero"),
+        (format!("{SYSTEM}initial = 1"), "", "n2 is not a member"),
+        (SYSTEM.to_owned(), "--faults add-member", "`initial`"),
         (SYSTEM.to_owned(), "--nodes 2", "3 members"),
     ] {
         let (code, text) = run(&system, flags);

@@ -1,4 +1,4 @@
-//! Versions and settings that differ between nodes.
+//! Versions and settings that differ between nodes, and procedures that change them.
 
 #![allow(clippy::unwrap_used, reason = "helpers of tests may panic as tests do")]
 
@@ -57,20 +57,48 @@ fn a_rollback_fails_only_after_the_new_version_has_changed_the_format() {
     }
 }
 
+const PROCEDURE: &str = r#"
+[faults]
+save    = { run = "mv {data} {shared}/backup", when = "stopped" }
+load    = { run = "mv {shared}/backup {data}", when = "stopped" }
+migrate = { steps = "stop all; save {name}; upgrade all; load {name}" }
+"#;
+
+#[test]
+fn a_procedure_that_loses_data_is_blamed_only_if_all_its_steps_succeed() {
+    let load = "mv {shared}/backup {data}";
+    for (command, expected, phrase) in
+        [(load, 0, "VALID"), ("true", 1, "INVALID"), ("false", 2, "migrate did not finish")]
+    {
+        let Some(directory) = system(|file| file + &PROCEDURE.replace(load, command)) else {
+            return;
+        };
+        let scenario = "--scenario=wait 2s; migrate; power-off n1; heal; wait 1s; end";
+        let words = [vec!["run", "--keys=100", "--time=5m", scenario], words(LOAD)].concat();
+        let (code, text) = tribunal(directory.path(), &words);
+        assert!(code == expected && text.contains(phrase), "{command}: {text}");
+        assert_eq!(tribunal(directory.path(), &["check", "latest"]).0, expected);
+        assert!(!directory.path().join("store/latest/nodes/.shared").exists());
+    }
+}
+
 #[test]
 fn a_mistake_is_named_before_anything_starts() {
     for (old, new, steps, phrase) in [
         ("always", "never", "upgrade n1; restart n1 with version release", "allows no rollback"),
         ("", "", "restart n1 with version curent", "current"),
         ("", "", "kill n1; upgrade n1", "`kill n1` lasts until a `heal`"),
+        ("stop all; ", "", "end", "`save n1` can never begin"),
+        ("stop all", "migrate", "end", "a procedure has only"),
+        ("steps =", "run = 'true', steps =", "end", "either `run` or `steps`"),
         ("always", "often", "end", "while-mixed"),
         ("\"current\"", "3.10", "end", "expected a string"),
         ("current", "release", "end", "different values"),
         ("'zstd'", "'zstd -9'", "end", "only letters"),
         ("python3", "bin/{vary:version}", "end", "bin/current, which a node starts"),
     ] {
-        let Some(directory) = system(|file| file.replace(old, new)) else { return };
-        let (code, text) = tribunal(directory.path(), &["run", "--scenario", steps]);
+        let Some(directory) = system(|file| (file + PROCEDURE).replace(old, new)) else { return };
+        let (code, text) = tribunal(directory.path(), &["run", "--dry-run", "--scenario", steps]);
         assert!(code > 2 && text.contains(phrase), "{new} {steps}: {text}");
         assert!(!directory.path().join("store/latest").exists());
     }

@@ -1,7 +1,8 @@
 """Registers that n1 orders and copies to every member: members.py DATA ADDRESS PRIMARY MODE
 
 MODE is `new`, `join` to copy the state of n1 first, or `forget`: a join without that copy.
-`members.py leave|add PRIMARY ADDRESS` changes the members. A removed node exits.
+`members.py leave|add|list PRIMARY ADDRESS` changes or prints the members. A removed node exits.
+With BUG=returns, each join brings back the first members. With VERSION=2, copies are messages that version 1 ignores.
 """
 
 import contextlib
@@ -15,6 +16,8 @@ from socketserver import ThreadingTCPServer
 
 values: dict[str, str] = {}
 members = set(os.environ["PEERS"].split(","))
+first_members = set(members)
+version = os.environ.get("VERSION", "1")
 lock = threading.Lock()
 
 
@@ -38,15 +41,19 @@ def answer(path: str) -> str | None:
                 ask(primary, path)
             case ["write", key, value]:
                 values[key] = value
-                for member in members:
-                    tell(member, f"/copy/{key}/{value}")
-            case ["copy", key, value]:
+                for member in members - {address}:
+                    tell(member, f"/copy/{version}/{key}/{value}")
+            case ["copy", needed, key, value] if needed <= version:
                 values[key] = value
             case ["leave", member]:
                 tell(member, "/exit")
                 members.discard(member)
             case ["add", member]:
                 members.add(member)
+                if os.environ.get("BUG") == "returns":
+                    members.update(first_members)
+            case ["list", _]:
+                return " ".join(members)
             case ["exit"]:
                 os._exit(3)
     return ""
@@ -60,12 +67,12 @@ class Handler(BaseHTTPRequestHandler):
         self.wfile.write((body or "").encode())
 
 
-if sys.argv[1] in ("leave", "add"):
-    ask(sys.argv[2], f"/{sys.argv[1]}/{sys.argv[3]}")
+if sys.argv[1] in ("leave", "add", "list"):
+    print(ask(sys.argv[2], f"/{sys.argv[1]}/{sys.argv[3]}"))
     sys.exit()
 data, address, primary, mode = sys.argv[1:]
 # This fails unless the data of the former member is gone.
-os.mkdir(f"{data}/identity")
+os.mkdir(f"{data}/identity{version}")
 ThreadingTCPServer.allow_reuse_address = True
 server = ThreadingTCPServer((address, 8080), Handler)
 if mode == "join":

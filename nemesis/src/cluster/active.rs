@@ -76,6 +76,13 @@ pub(crate) enum Effect {
     Command,
     /// A user's commands change the members.
     Removal,
+    /// A command works on the files of this stopped node, which must not start meanwhile.
+    OfflineCommand(NodeId),
+    /// Its command has failed, and is repeated.
+    Retrying {
+        since_ms: u64,
+    },
+    Procedure,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -123,6 +130,8 @@ pub(crate) enum Origin {
     Step,
     /// The fault with this id.
     PartOf(u32),
+    /// The procedure with this id, which alone may heal it.
+    Procedure(u32),
 }
 
 /// How far the system is from having undone a fault.

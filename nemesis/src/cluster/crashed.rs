@@ -147,7 +147,7 @@ impl Cluster<'_> {
 
     pub(super) fn may_start(&self, node: NodeId) -> bool {
         let exits = self[node].exits;
-        !exits.is_given_up && self.now_ms >= exits.restart_ms
+        !exits.is_given_up && self.now_ms >= exits.restart_ms && !self.is_outside(node)
     }
 
     /// When a crashed node that belongs to no fault is started again.

@@ -2,27 +2,10 @@
 //! supervisor does.
 
 use super::nodes::NodeState;
-use super::{Cluster, Effect, Happened, Injection, Stage};
-use targets_core::environment::adapter;
+use super::{Cluster, Effect};
 use targets_core::links::NodeId;
 
 const PATIENCE_WHEN_LOST: std::time::Duration = std::time::Duration::from_secs(20);
-
-/// How long the request of a failed command may still arrive after the last fault.
-const SETTLE_MS: u64 = 1000;
-
-/// Lets membership changes happen one at a time. It outlasts each of them.
-#[derive(Clone, Copy, Default)]
-pub(crate) struct MembershipGuard {
-    /// The node that may not be a member, with its fault. It stays set if that is given up.
-    pub(crate) outside: Option<(NodeId, u32)>,
-    /// The last time at which another fault was active.
-    pub(crate) disturbed_ms: u64,
-    /// When a command last failed, as long as its request could overtake the opposite command.
-    pub(crate) unsettled_since_ms: Option<u64>,
-    /// Whether another fault of the run destroys data, and so relies on all other replicas.
-    pub(crate) needs_all_replicas: bool,
-}
 
 impl Cluster<'_> {
     pub(crate) fn breach(&self) -> Option<String> {
@@ -72,7 +55,10 @@ impl Cluster<'_> {
     }
 
     fn nodes_down(&self) -> usize {
-        self.nodes.iter().filter(|it| it.state != NodeState::Up).count()
+        self.nodes
+            .iter()
+            .filter(|it| !matches!(it.state, NodeState::Up | NodeState::Outside))
+            .count()
     }
 
     /// What `max-down` limits: stopped nodes, and replicas that are unready for any reason.
@@ -82,7 +68,8 @@ impl Cluster<'_> {
                 || self.environment.is_unready(*node)
                 || self.membership.outside.is_some_and(|it| it.0 == *node)
         };
-        self.all_nodes().filter(is_unavailable).count() + self.environment.other_replicas_down()
+        let inside = self.all_nodes().filter(|it| self.state(*it) != NodeState::Outside);
+        inside.filter(is_unavailable).count() + self.environment.other_replicas_down()
     }
 
     /// An unready node is counted already, so it may be stopped as long as the limit holds.
@@ -107,32 +94,6 @@ impl Cluster<'_> {
     pub(crate) fn would_stop(&self, nodes: &[NodeId]) -> usize {
         let running = nodes.iter().filter(|it| self.state(**it) == NodeState::Up);
         running.map(|it| self.cost_of_stopping(*it)).reduce(|a, b| a + b).unwrap_or(1)
-    }
-
-    /// Leaves a node that has exited outside the cluster to its removal, which starts it again.
-    pub(super) fn leave_to_removal(&mut self, node: NodeId) -> bool {
-        let Some((_, id)) = self.membership.outside.filter(|it| it.0 == node) else { return false };
-        let is_of_removal =
-            self.deadly_disk(node).is_none() || self.state(node).owner() == Some(id);
-        if is_of_removal {
-            self.gone(node, Some(id));
-            self.report(Happened::Reached { node, place: adapter::OUTSIDE_CLUSTER.to_owned() });
-        }
-        is_of_removal
-    }
-
-    pub(super) fn update_membership_guard(&mut self) {
-        if self.roster.members.is_empty() {
-            return;
-        }
-        let disturbs = |it: &Injection| {
-            it.stage == Stage::Holding || it.has(&Effect::Command) && it.stop_ms > self.now_ms
-        };
-        if self.active.iter().any(disturbs) || self.healing.is_none() && !self.strays().is_empty() {
-            self.membership.disturbed_ms = self.now_ms;
-        }
-        let MembershipGuard { unsettled_since_ms, disturbed_ms, .. } = &mut self.membership;
-        unsettled_since_ms.take_if(|ms| self.now_ms >= (*ms).max(*disturbed_ms) + SETTLE_MS);
     }
 
     /// Something else has started a node. The fault that held it down is over, unless it has

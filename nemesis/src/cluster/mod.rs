@@ -22,6 +22,7 @@ mod crashed;
 mod limits;
 mod links;
 mod machines;
+mod membership;
 mod news;
 mod nodes;
 mod observe;
@@ -35,7 +36,7 @@ pub(crate) use active::{ActiveFault, Answer, Effect, Origin, Remains, Skip, Stag
 pub use calls::{WorkerActivity, WorkerCalls};
 pub use crashed::NOT_RESTARTED;
 pub(crate) use crashed::{STOP_WITHIN_MS, refusal};
-pub(crate) use limits::MembershipGuard;
+pub(crate) use membership::MembershipGuard;
 pub(crate) use nodes::{NodeState, Taken};
 pub(crate) use observe::Observation;
 pub use reports::{Happened, Step};
@@ -118,7 +119,9 @@ pub(crate) struct ClusterOf<E: ?Sized> {
     pub(crate) active: Vec<Injection>,
     last_id: u32,
     pub(crate) ledger: Ledger,
+    /// It spares the nodes that are outside the cluster now.
     pub(crate) roster: Roster,
+    pub(crate) whole_roster: Roster,
     pub(crate) settings: ClusterSettings,
     pub(crate) options: EngineOptions,
     pub(crate) membership: MembershipGuard,
@@ -150,6 +153,8 @@ pub(crate) struct Node {
     orphan: Option<EntryId>,
     /// What its machine was set to; nothing if that is not known.
     machine: Option<Machine>,
+    /// Those that its start command leaves out of the members.
+    known_outsiders: Vec<NodeId>,
 }
 
 /// An entry of the list: a fault, with what every kind of fault has.
@@ -176,6 +181,8 @@ pub(crate) struct Injection {
     /// What it does, if its target was chosen only when it began.
     pub(crate) aimed: Option<FaultAction>,
     pub(crate) entries: Vec<EntryId>,
+    /// Of a procedure: what went wrong with one of its faults.
+    pub(crate) failed_part: Option<String>,
     links: links::LinkLayer,
     machines: machines::MachineLayer,
     undoing: undo::Undoing,
@@ -222,6 +229,7 @@ impl<E: Environment> ClusterOf<E> {
             last_id,
             ledger,
             roster: Roster::default(),
+            whole_roster: Roster::default(),
             settings: ClusterSettings::default(),
             options,
             membership: MembershipGuard::default(),
@@ -361,6 +369,10 @@ impl Cluster<'_> {
         self.find(id).is_some_and(|it| {
             it.stage != Stage::Failed && (!it.has(&Effect::Removal) || self.strays().is_empty())
         })
+    }
+
+    fn is_in_procedure(&self, fault: &Injection) -> bool {
+        matches!(fault.origin, Origin::Procedure(id) if self.find(id).is_some())
     }
 
     pub(crate) fn has_effect(&self, effect: &Effect) -> bool {

@@ -22,11 +22,13 @@ pub(crate) enum NodeState {
     Starting {
         by: Option<u32>,
     },
+    /// Not a member. Only its joining starts it.
+    Outside,
 }
 
 impl NodeState {
     pub(crate) fn is_dead(self) -> bool {
-        matches!(self, Self::Dead { .. })
+        matches!(self, Self::Dead { .. } | Self::Outside)
     }
 
     pub(crate) fn is_alive(self) -> bool {
@@ -36,7 +38,7 @@ impl NodeState {
     /// The fault that it belongs to.
     pub(crate) fn owner(self) -> Option<u32> {
         match self {
-            Self::Up => None,
+            Self::Up | Self::Outside => None,
             Self::Paused { by } => Some(by),
             Self::Dead { by } | Self::Starting { by } => by,
         }
@@ -106,6 +108,7 @@ impl Cluster<'_> {
             // A node that its fault brings back is tried again by that fault.
             NodeState::Dead { by } | NodeState::Starting { by } => by,
             NodeState::Up | NodeState::Paused { .. } => None,
+            NodeState::Outside => return,
         });
         self.repair_after_exit(node);
         self.gone(node, by.filter(|_| !self.is_beyond_repair(node)));
@@ -135,6 +138,7 @@ impl Cluster<'_> {
     ) -> Taken {
         match self.state(node) {
             NodeState::Dead { .. } => Taken::Skipped(format!("{node} is dead already")),
+            NodeState::Outside => Taken::Skipped(format!("{node} is not a member")),
             NodeState::Starting { .. } => Taken::Skipped(format!("{node} is still starting")),
             NodeState::Up if !self.has_room_to_stop(node) => {
                 Taken::Skipped(format!("max-down spares {node}"))
@@ -166,6 +170,7 @@ impl Cluster<'_> {
     pub(crate) fn take_by_pause(&mut self, id: u32, node: NodeId) -> Taken {
         match self.state(node) {
             NodeState::Dead { .. } => Taken::Skipped(format!("{node} is dead")),
+            NodeState::Outside => Taken::Skipped(format!("{node} is not a member")),
             NodeState::Starting { .. } => Taken::Skipped(format!("{node} is still starting")),
             NodeState::Paused { .. } => Taken::Skipped(format!("{node} is paused already")),
             NodeState::Up if !self.has_room_to_stop(node) => {
@@ -268,6 +273,10 @@ impl Cluster<'_> {
             let group =
                 Vec::from_iter(group.iter().copied().filter(|it| !is_real || self.may_start(*it)));
             if group.is_empty() {
+                continue;
+            }
+            if let Err(error) = group.iter().try_for_each(|node| self.pass_on_members(*node)) {
+                failures.push(error.to_string());
                 continue;
             }
             let started = self.environment.start_together(&group);

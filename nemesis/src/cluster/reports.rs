@@ -1,6 +1,6 @@
 //! What the history says of faults and nodes.
 
-use super::{Cluster, Effect};
+use super::{Cluster, Effect, Origin};
 use serde::Serialize;
 use serde_json::{Value, json};
 use targets_core::environment::{FaultAction, FaultKind};
@@ -102,6 +102,12 @@ impl Cluster<'_> {
         // Nobody knows at which moment a command acts.
         if !self[id].has(&Effect::Command) && !self[id].has(&Effect::Removal) {
             self.outbox.last_change_ms = self.now_ms;
+        }
+        if let Origin::Procedure(whole) = self[id].origin
+            && matches!(step, Step::Skipped | Step::Indeterminate | Step::HealFailed)
+            && let Some(procedure) = self.find_mut(whole)
+        {
+            procedure.failed_part.get_or_insert_with(|| text.clone());
         }
         self.report_note(id, &self[id].name.clone(), step, text, seen);
     }

@@ -67,8 +67,14 @@ impl Cluster<'_> {
         let has_disks = |active: &Injection| {
             active.effects.iter().any(|it| matches!(it, Effect::FaultyDisk(_)))
         };
-        self.for_each_fault(has_disks, Self::begin_undo);
-        self.for_each_fault(|it| !has_disks(it), Self::begin_undo);
+        // A procedure takes its remaining steps first.
+        let undo = |cluster: &mut Self, id: u32| {
+            if !cluster.is_in_procedure(&cluster[id]) {
+                cluster.begin_undo(id);
+            }
+        };
+        self.for_each_fault(has_disks, undo);
+        self.for_each_fault(|it| !has_disks(it), undo);
         // Even if no fault is left that has links: it costs nothing. A fault whose links could not
         // be cleared has said so.
         let _ = self.apply_links();
@@ -132,7 +138,8 @@ impl Cluster<'_> {
 
     /// Lets a fault undo itself, clears its layers and begins to bring back its nodes.
     fn begin_undo(&mut self, id: u32) {
-        if self[id].stage == Stage::SelfPaced {
+        let is_in_use = |node| self.has_effect(&Effect::OfflineCommand(node));
+        if self[id].stage == Stage::SelfPaced || self.owned_by(id).into_iter().any(is_in_use) {
             return self.end_fault(id);
         }
         let Some(own) = self.call(id, |fault, cluster| fault.undo(cluster, id)) else { return };
@@ -162,7 +169,7 @@ impl Cluster<'_> {
             match self.state(node) {
                 NodeState::Paused { .. } => failures.extend(self.resume(node).err()),
                 NodeState::Dead { .. } => dead.push(node),
-                NodeState::Up | NodeState::Starting { .. } => {}
+                NodeState::Up | NodeState::Starting { .. } | NodeState::Outside => {}
             }
         }
         if !dead.is_empty() {

@@ -196,7 +196,9 @@ impl Waiting {
         let mut nodes = vec![node];
         nodes
             .extend(cluster.roster.victims().into_iter().filter(|it| step.hits_all && *it != node));
-        if step.action.is_cluster_wide() {
+        if step.action.joins() == Some(true) {
+            nodes = vec![cluster.settings.outsiders().first().copied().unwrap_or(node)];
+        } else if step.action.is_cluster_wide() {
             nodes = cluster.roster.victims();
         }
         // Other faults leave a starting node alone, whereas a crash during recovery is meant here.

@@ -29,6 +29,7 @@ mod at_event;
 mod audit;
 mod branch;
 mod invariants;
+mod procedure;
 mod relative;
 mod requests;
 mod scenarios;

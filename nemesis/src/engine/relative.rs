@@ -2,6 +2,7 @@
 
 use crate::cluster::{Cluster, NodeState};
 use crate::scenario::{Action, Relative, Target};
+use crate::settings::ChangeError;
 use targets_core::links::NodeId;
 
 /// The nodes of a scenario's faults, with the id of each fault. The last is the previous fault.
@@ -29,6 +30,33 @@ pub(super) fn choose(
         pool.retain(|node| cluster.state(*node) == NodeState::Up);
     }
     Some(vec![*cluster.stream.pick(&pool)?])
+}
+
+/// As [`choose`], for the nodes of a fault. Those outside the cluster count only where that makes
+/// sense.
+pub(super) fn choose_victims(
+    cluster: &mut Cluster,
+    action: &Action,
+    target: &Target,
+    earlier: &EarlierVictims,
+) -> Result<Option<Vec<NodeId>>, ChangeError> {
+    let (joins, is_offline) = (action.joins() == Some(true), action.is_offline(&cluster.roster));
+    if let (Target::OneOf(pool), true) = (target, joins || is_offline) {
+        let is_free = |node: NodeId| cluster.active.iter().all(|it| it.involved != [node]);
+        let mut pool = pool.clone();
+        pool.retain(|it| cluster.state(*it).is_dead() && cluster.is_outside(*it) == joins);
+        pool.sort_by_key(|it| !is_free(*it));
+        return Ok(pool.first().map(|it| vec![*it]));
+    }
+    let Some(nodes) = choose(cluster, target, earlier) else { return Ok(None) };
+    let members = Vec::from_iter(nodes.iter().copied().filter(|it| !cluster.is_outside(*it)));
+    Ok(Some(match target {
+        _ if joins || action.setting_argument().is_some() || nodes.is_empty() => nodes,
+        _ if !members.is_empty() => members,
+        _ if is_offline => nodes,
+        Target::Relative(_) => vec![cluster.by_lot()],
+        _ => return Err(ChangeError::NotMember(nodes[0])),
+    }))
 }
 
 /// The action, with the nodes after `from` if it is a cut; nothing while they are not known.

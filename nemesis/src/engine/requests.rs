@@ -113,7 +113,7 @@ impl<E: Environment> Engine<E> {
         let word = |node| match cluster.state(node) {
             NodeState::Up => "up",
             NodeState::Paused { .. } => "paused",
-            NodeState::Dead { .. } => "down",
+            NodeState::Dead { .. } | NodeState::Outside => "down",
             NodeState::Starting { .. } => "starting",
         };
         let intercepting =

@@ -6,14 +6,15 @@
 use super::action::begin_action;
 use super::at_event::{Outcome, Waiting, arm};
 use super::invariants::begin_assertion;
-use super::relative::{EarlierVictims, choose, choose_other_side, remember_victims, resolve};
+use super::relative::{
+    EarlierVictims, choose, choose_other_side, choose_victims, remember_victims, resolve,
+};
 use super::{CommandRunner, Engine, ServiceReport, Step as FaultStep};
 use crate::cluster::{Cluster, NodeState, Origin, Stage};
 use crate::fault::Victims;
 use crate::registry::{self, FaultType, Hunted};
 use crate::scenario::step::FaultSelector;
 use crate::scenario::{Action, EventStep, Roster, Scenario, Step, StepKind, Target};
-use crate::settings::ClusterSettings;
 use serde_json::{Value, json};
 use targets_core::environment::Environment;
 use targets_core::links::NodeId;
@@ -53,6 +54,8 @@ pub(super) struct Progress {
     /// What is left of the current step, if it is an `audit`.
     pub(super) audit: std::collections::VecDeque<AuditPart>,
     pub(super) service: Option<ServiceReport>,
+    /// The fault whose steps these are.
+    pub(super) procedure: Option<u32>,
 }
 
 /// A part of an `audit` step.
@@ -125,9 +128,8 @@ impl<E: Environment> Engine<E> {
         let destroys_data = |it: &FaultType| it.may_need_repair && it.hunted == Hunted::Never;
         self.cluster.membership.needs_all_replicas = planned.chain(scripted).any(destroys_data);
         self.scenarios = scenarios.into_iter().map(|it| Progress::new(it, 0)).collect();
-        self.cluster.settings = ClusterSettings::new(&roster);
-        (self.cluster.roster, self.cluster.runner) =
-            (roster, runner.map(std::panic::AssertUnwindSafe));
+        self.cluster_mut().set_roster(roster);
+        self.cluster.runner = runner.map(std::panic::AssertUnwindSafe);
     }
 
     /// Whether a fault is imminent, or has just begun or ended, or a leader was just elected.
@@ -149,12 +151,13 @@ impl<E: Environment> Engine<E> {
             || self.scenarios.iter().any(is_imminent)
     }
 
-    /// Whether `--faults upgrade` has nodes left. Other faults may have delayed it.
+    /// Whether `--faults` has nodes left to upgrade, add or decommission, which other faults delay.
     #[doc(hidden)]
     pub fn has_unfinished_upgrade(&self) -> bool {
         let drawn = self.scenarios.iter().filter(|it| !it.scenario.turns.is_empty());
         let steps = drawn.flat_map(|it| &it.scenario.steps[it.position..]);
-        steps.filter_map(|it| it.kind.action()).any(|it| it.0.setting_argument().is_some())
+        let mut actions = steps.filter_map(|it| Some(it.kind.action()?.0));
+        actions.any(|it| it.setting_argument().is_some() || it.joins().is_some())
     }
 
     /// A violation or the user has ended the main phase, and not its time limit.
@@ -232,6 +235,11 @@ impl Progress {
                 && self.position >= self.scenario.required_steps
             {
                 return false;
+            }
+            let is_drawn = !self.scenario.turns.is_empty();
+            if is_drawn && is_fault && self.queue.is_none() && cluster.awaits_calm() {
+                self.since_ms = cluster.now_ms;
+                return true;
             }
             match self.take_step(cluster, &kind) {
                 Ok(false) => return true,
@@ -422,7 +430,13 @@ impl Progress {
         let has_begun = self.awaited.is_some();
         if let Some(id) = self.awaited {
             let has_failed = cluster.find(id).is_some_and(|it| it.stage == Stage::Failed);
+            // No step of a procedure may overtake one that could still fail.
+            let is_open = self.procedure.is_some()
+                && cluster
+                    .find(id)
+                    .is_some_and(|it| it.stage == Stage::SelfPaced && it.outcome.is_none());
             match is_rolling {
+                _ if is_open => return Ok(false),
                 true if has_failed => return Err("a node did not come back".to_owned()),
                 true if cluster.is_in_force(id) => return Ok(false),
                 false if cluster.is_being_applied(id) => return Ok(false),
@@ -432,12 +446,13 @@ impl Progress {
         // The clients are a target without nodes.
         let is_new = matches!(action, Action::Directed(..)) && !has_begun;
         if self.queue.is_none() {
-            self.queue = choose(cluster, target, &self.victims);
+            self.queue = choose_victims(cluster, action, target, &self.victims)
+                .map_err(|it| it.to_string())?;
             self.chosen = self.queue.clone().unwrap_or_default();
             self.last_leader =
                 cluster.running_leader().map(|(leader, _)| leader).or(self.last_leader);
         }
-        let is_one_by_one = action.needs_running_node();
+        let is_one_by_one = action.takes_nodes_in_turn();
         let nodes = match &self.queue {
             Some(queue) if queue.is_empty() && !is_new && !matches!(action, Action::Exact(..)) => {
                 return Ok(true);
@@ -449,7 +464,9 @@ impl Progress {
         let is_starting =
             |node: &NodeId| matches!(cluster.state(*node), NodeState::Starting { .. });
         let is_away = |node: &NodeId| is_one_by_one && cluster.state(*node) != NodeState::Up;
-        let takes_processes = !matches!(action, Action::Isolate(_) | Action::Directed(..));
+        let takes_processes = !matches!(action, Action::Isolate(_) | Action::Directed(..))
+            && action.joins().is_none()
+            && !action.is_offline(&cluster.roster);
         let lacks_room = |node: &NodeId| is_rolling && !cluster.has_room_to_stop(*node);
         let is_ready = |nodes: &&[NodeId]| {
             !takes_processes
@@ -474,6 +491,7 @@ impl Progress {
         };
         self.queue.iter_mut().for_each(|queue| drop(queue.drain(..nodes.len())));
         let origin = self.scenario.latest_fault_ms.map_or(Origin::Step, |_| Origin::DrawnStep);
+        let origin = self.procedure.map_or(origin, Origin::Procedure);
         let injection = cluster.new_injection(action.name(), origin, length_ms);
         let mut seen = json!({ "length_ms": length_ms });
         if let Some(text) = symbolic_step(action, target) {
@@ -485,12 +503,16 @@ impl Progress {
         let first_report = cluster.outbox.happened.len();
         let id = begin_action(cluster, injection, &aimed, nodes, seen);
         remember_victims(cluster, &mut self.victims, id, &self.chosen);
-        // A step of a random schedule has to take effect only once.
-        if self.scenario.latest_fault_ms.is_some()
-            && let Some(super::Happened::Fault { seen, .. }) =
-                cluster.outbox.happened.get_mut(first_report)
+        if let Some(super::Happened::Fault { seen, .. }) =
+            cluster.outbox.happened.get_mut(first_report)
         {
-            seen["schedule"] = self.scenario.steps[self.position].text.as_str().into();
+            // A step of a random schedule has to take effect only once.
+            if self.scenario.latest_fault_ms.is_some()
+                || action.joins().is_some() && !self.scenario.turns.is_empty()
+            {
+                seen["schedule"] = self.scenario.steps[self.position].text.as_str().into();
+            }
+            self.procedure.into_iter().for_each(|id| seen["part_of"] = id.into());
         }
         self.injected.push(id);
         self.has_injected = true;

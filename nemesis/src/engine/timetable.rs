@@ -3,12 +3,13 @@
 //! A plan assumes that a node is back as soon as its fault ends. A real server may take many
 //! seconds, and the next kill of "one node" would then take a majority down.
 
-use crate::catalogue::{self, Class};
+use crate::catalogue::{self, Class, Entry};
 use crate::cluster::{Cluster, Injection, Origin, Skip, Stage};
 use crate::mechanisms::catalogued::Catalogued;
 use crate::plan::PlannedFault;
 use serde_json::{Value, json};
 use std::collections::VecDeque;
+use targets_core::environment::Reason;
 
 /// By how much the faults of a class are moved each time that one of them cannot begin.
 const POSTPONE_MS: u64 = 500;
@@ -37,11 +38,15 @@ impl Timetable {
     fn postpone_for_victims(&mut self, cluster: &Cluster) {
         let is_due = |planned: &&PlannedFault| planned.start_ms <= cluster.now_ms;
         // Simulated nodes restart at once, and stored runs of them must replay.
-        if self.waiting.front().filter(is_due).is_none() || !cluster.environment.is_in_real_time() {
+        if self.waiting.front().filter(is_due).is_none()
+            || !(cluster.environment.is_in_real_time() || cluster.awaits_calm())
+        {
             return;
         }
         let due = self.waiting.iter().take_while(is_due).filter_map(class_of);
-        let blocked: Vec<Class> = due.filter(|class| awaits_victim_of(cluster, *class)).collect();
+        let blocked: Vec<Class> = due
+            .filter(|class| cluster.awaits_calm() || awaits_victim_of(cluster, *class))
+            .collect();
         if blocked.is_empty() {
             return;
         }
@@ -62,12 +67,28 @@ pub(super) fn begin_planned(
     cluster: &mut Cluster,
     planned: PlannedFault,
     mut seen: Value,
-    refusal: Option<Skip>,
+    mut refusal: Option<Skip>,
 ) {
-    let PlannedFault { id, start_ms, stop_ms, fault: name, does } = planned;
+    let PlannedFault { id, start_ms, stop_ms, fault: name, mut does } = planned;
+    // The plan was drawn for the first members.
+    if cluster.roster.spare_members.as_ref().is_some_and(|it| it != cluster.settings.outsiders()) {
+        let victims = cluster.roster.victims();
+        let fits = |it: &&Entry| is_replaceable(it) && victims.len() >= it.min_nodes.into();
+        if let Some(entry) = catalogue::fault(&name).filter(fits) {
+            does = entry.draw(&victims, &mut cluster.stream);
+            seen["does"] = json!(does);
+        } else if does.named_nodes().iter().any(|it| cluster.is_outside(*it)) {
+            refusal = Some(Skip::left_out(Reason::NoTarget, "its nodes have left the cluster"));
+        }
+    }
     let mut fault = Catalogued::new(does);
     (fault.refusal, seen["window_ms"]) = (refusal, json!([start_ms, stop_ms]));
     cluster.inject(Injection::new(id, &name, Origin::Plan, start_ms, stop_ms), fault, seen);
+}
+
+/// A node may stop under a disk fault, which the checks of a run learn from the plan.
+pub(super) fn is_replaceable(entry: &Entry) -> bool {
+    !matches!(entry.class, Class::Disk | Class::Wipe)
 }
 
 fn class_of(planned: &PlannedFault) -> Option<Class> {

@@ -5,7 +5,7 @@
 //! ```
 
 use crate::cluster::{
-    ActiveFault, Cluster, Effect, NodeState, Skip, Step, Turn, action_on, step_evidence,
+    ActiveFault, Cluster, Effect, NodeState, Skip, Stage, Step, Turn, action_on, step_evidence,
 };
 use crate::ledger::{Undo, UndoCommand};
 use serde_json::Value;
@@ -17,6 +17,10 @@ use targets_core::links::NodeId;
 /// How often an undo is tried, and the pause in between.
 const UNDO_TRIES: u32 = 3;
 const RETRY_MS: u64 = 1000;
+
+/// How long the next step waits for a command that is repeated. It may be the step that restores
+/// the quorum.
+pub(crate) const STEP_WAITS_MS: u64 = 10_000;
 
 /// The mutex keeps the released engine `Sync`.
 pub(crate) type CommandResult = Mutex<Receiver<Result<String, String>>>;
@@ -32,6 +36,34 @@ pub(crate) struct Command {
 impl Command {
     pub(crate) fn new(node: NodeId) -> Box<Self> {
         Box::new(Self { node, running: None, undo_tries: 0, retry_ms: 0 })
+    }
+
+    fn retry_if_due(&mut self, cluster: &Cluster, id: u32) {
+        let runner = cluster.runner.as_ref().filter(|_| cluster.now_ms >= self.retry_ms);
+        self.running = runner.map(|it| it.start(&cluster[id].name, self.node, false).into());
+    }
+
+    fn conclude_run(&mut self, cluster: &mut Cluster, id: u32, mut result: Result<String, String>) {
+        let (node, now_ms) = (self.node, cluster.now_ms);
+        if result.is_err()
+            && cluster.roster.retried_commands.contains(&cluster[id].name)
+            && self.retry_ms < cluster.give_up_ms(cluster[id].start_ms)
+        {
+            self.retry_ms = now_ms + RETRY_MS;
+            if !cluster[id].is_retrying() {
+                cluster[id].effects.push(Effect::Retrying { since_ms: now_ms });
+                cluster[id].awaited_until_ms = now_ms + STEP_WAITS_MS;
+            }
+            return;
+        }
+        // Otherwise, a later power failure would blame the system for what the command has left.
+        if cluster[id].has(&Effect::OfflineCommand(node))
+            && let Err(error) = cluster.environment.release_files(node)
+        {
+            result = Err(error.to_string());
+        }
+        cluster[id].effects = vec![Effect::Command];
+        cluster.report_result(id, result.map(|it| format!("it succeeded on {node}: {it}")));
     }
 
     fn undo_if_due(&mut self, cluster: &mut Cluster, id: u32) {
@@ -50,6 +82,16 @@ impl Command {
     }
 }
 
+impl Cluster<'_> {
+    /// Whether nothing is about to start a stopped node.
+    fn is_kept_stopped(&self, node: NodeId) -> bool {
+        let NodeState::Dead { by: Some(id) } = self.state(node) else {
+            return self.is_outside(node);
+        };
+        self.find(id).is_some_and(|it| it.stage == Stage::Holding)
+    }
+}
+
 impl ActiveFault for Command {
     fn apply(&mut self, cluster: &mut Cluster, id: u32, seen: Value) -> Result<(), Skip> {
         let (name, node) = (cluster[id].name.clone(), self.node);
@@ -58,6 +100,14 @@ impl ActiveFault for Command {
         action.is_gradual = true;
         cluster[id].pace_itself(Turn::Command, Effect::Command);
         cluster.announce(id, &text, &action, step_evidence(&text, seen));
+        if cluster.roster.offline_commands.contains(&name) {
+            if !cluster.is_kept_stopped(node) {
+                return Err(Skip::without_reason(format!("{node} is not stopped")));
+            }
+            let released = cluster.environment.release_files(node);
+            released.map_err(|error| Skip::without_reason(error.to_string()))?;
+            cluster[id].effects.push(Effect::OfflineCommand(node));
+        }
         let Some(runner) = &cluster.runner else {
             return Err(Skip::without_reason("commands cannot run here"));
         };
@@ -73,15 +123,16 @@ impl ActiveFault for Command {
 
     fn observe(&mut self, cluster: &mut Cluster, id: u32) -> Result<(), Skip> {
         let Some(running) = &self.running else {
-            self.undo_if_due(cluster, id);
+            match cluster[id].outcome {
+                Some(_) => self.undo_if_due(cluster, id),
+                None => self.retry_if_due(cluster, id),
+            }
             return Ok(());
         };
         let (Some(result), node) = (poll(running), self.node) else { return Ok(()) };
         self.running = None;
         match (self.undo_tries, result) {
-            (0, result) => {
-                cluster.report_result(id, result.map(|it| format!("it succeeded on {node}: {it}")));
-            }
+            (0, result) => self.conclude_run(cluster, id, result),
             (_, Ok(_)) => {
                 let text = format!("its undo succeeded on {node}");
                 cluster.finish(id, Step::Healed, text, Value::Null);

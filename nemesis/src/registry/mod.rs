@@ -24,6 +24,7 @@ pub(crate) use connections::Connections;
 #[doc(hidden)]
 pub use connections::{name_of_connection_fault, service_faults};
 pub use custom::{CustomFault, FaultContext, FaultResult};
+pub(crate) use removal::{ADD_MEMBER, DECOMMISSION};
 pub use selection::{DEFAULT, FaultSelection, SelectionError, expand_default};
 pub(crate) use shutdown::{RESTART, STOP, UPGRADE};
 pub(crate) use threads::slow_function;
@@ -32,7 +33,7 @@ pub use threads::{CALL_DELAY_MS_MAX, SLOW_CODE, draw_call_delay_ms};
 pub use verbs::{VERBS, Verb, verb};
 
 use crate::catalogue::{self, Entry};
-use crate::cluster::{ActiveFault, Cluster};
+use crate::cluster::{ActiveFault, Cluster, Skip};
 use crate::fault::{self, Fault, Need};
 use crate::mechanisms::catalogued::Catalogued;
 use crate::roster::Roster;
@@ -60,6 +61,8 @@ const TABLE: &[FaultType] = &[
     threads::STALL_THREADS,
     connections::ERROR_RESPONSES,
     SLOW_CODE,
+    ADD_MEMBER,
+    DECOMMISSION,
 ];
 
 static REGISTRY: LazyLock<GrowingList<FaultType>> =
@@ -211,8 +214,18 @@ impl FaultType {
         nodes: Vec<NodeId>,
         pattern: &str,
     ) -> Box<dyn ActiveFault> {
+        let is_too_small = cluster.is_resizable()
+            && self
+                .entry()
+                .is_some_and(|it| !it.fits_one_node() && nodes.len() < it.min_nodes.into());
         let (roster, stream) = (&cluster.roster, &mut cluster.stream);
         match self.mechanism {
+            Mechanism::Planned(_) if is_too_small => {
+                let mut fault =
+                    Catalogued::new(Fault::Kill { on: fault::Victims::Nodes(Vec::new()) });
+                fault.refusal = Some(Skip::without_reason("the cluster has too few members"));
+                fault
+            }
             Mechanism::Planned(entry) => {
                 let mut others = roster.victims();
                 others.retain(|node| !nodes.contains(node));
@@ -271,7 +284,13 @@ impl FaultType {
 
     /// Whether it ends when its nodes are back, and so takes no length.
     pub fn is_rolling(&self) -> bool {
-        self.is_shutdown() && *self != STOP
+        self.is_shutdown() && *self != STOP || self.resizes_cluster()
+    }
+
+    /// Whether it adds or removes a member for good.
+    #[doc(hidden)]
+    pub fn resizes_cluster(&self) -> bool {
+        self.built_in_feature().is_some() && [ADD_MEMBER, DECOMMISSION].contains(self)
     }
 
     /// Whether this stored name is its own, or that of a group with it.

@@ -1,7 +1,8 @@
 //! Membership changes of a user's system, one at a time.
 //!
 //! ```text
-//!   queued --> leaving --kill, wipe--> removed --> joining --start--> starting --> healed
+//!   queued --> leaving --kill, wipe--> removed --> joining --start--> starting --> confirming
+//!   '---------- decommission ---------------'      '-------------- add-member --------------'
 //! ```
 //!
 //! A command that fails may still have taken effect, so a change only moves forward: each command
@@ -11,19 +12,20 @@
 use super::{DefaultTarget, FaultType, Feature, Mechanism, Request};
 use crate::cluster::{
     ActiveFault, Cluster, Effect, MembershipGuard, NodeState, Skip, Step, Turn, action_on,
+    record_action,
 };
 use crate::fault::Need;
-use crate::mechanisms::command::{CommandResult, poll};
+use crate::mechanisms::command::{CommandResult, STEP_WAITS_MS, poll};
+use crate::settings::{ChangeError, MEMBERS_MIN};
 use serde_json::{Value, json};
 use targets::external::Membership;
-use targets_core::environment::{FaultKind, ProcessSeen, Reason};
+use targets_core::environment::{EnvironmentError, FaultKind, ProcessSeen, Reason};
 use targets_core::links::NodeId;
 
 pub(super) const REMOVE_MEMBER: FaultType = FaultType {
     needs: &[Need::Process],
     feature: Some(Feature::Membership),
-    // The others must be a majority even if the node exits before its removal is complete.
-    min_nodes: 3,
+    min_nodes: MEMBERS_MIN,
     includes: &["kill-one"],
     is_script: true,
     observed_by: "the success of `leave`, and the exit of the process",
@@ -36,17 +38,33 @@ pub(super) const REMOVE_MEMBER: FaultType = FaultType {
     )
 };
 
+pub(crate) const ADD_MEMBER: FaultType = FaultType {
+    name: "add-member",
+    class: "add-member",
+    about: "Adds a spare or decommissioned node to the cluster.",
+    observed_by: "the node is ready, and `joined` and `list` confirm it",
+    min_nodes: 1,
+    includes: &[],
+    ..DECOMMISSION
+};
+
+pub(crate) const DECOMMISSION: FaultType = FaultType {
+    name: "decommission",
+    class: "decommission",
+    about: "Removes a node from the cluster, until a step adds it.",
+    undone_by: "nothing: the change lasts",
+    ..REMOVE_MEMBER
+};
+
 /// The pause after a failed command or start.
 const RETRY_MS: u64 = 500;
 
-/// How long each phase may take while no other fault is active.
-const PATIENCE_MS: u64 = 30_000;
-
-/// How long the next step waits for `leave`. It may be the step that restores the quorum.
-const STEP_WAITS_MS: u64 = 10_000;
+const INCOMPLETE: &str = "an earlier membership change was not complete";
+const LASTS: &str = "the change is not undone";
 
 #[derive(Debug)]
 struct Removal {
+    fault: &'static FaultType,
     id: u32,
     node: NodeId,
     phase: Phase,
@@ -67,6 +85,8 @@ enum Phase {
     Removed,
     Joining,
     Starting,
+    /// The node runs, and `joined` and `list` have yet to succeed.
+    Confirming,
     /// `leave` was given up, and `join` runs once in case it took effect.
     Reverting,
     Over,
@@ -76,7 +96,8 @@ impl ActiveFault for Removal {
     fn apply(&mut self, cluster: &mut Cluster, id: u32, seen: Value) -> Result<(), Skip> {
         (self.id, self.since_ms) = (id, cluster.now_ms);
         let mut action = action_on(FaultKind::Other, &[self.node]);
-        (action.stops_nodes, action.is_gradual) = (true, true);
+        (action.stops_nodes, action.is_gradual) = (*self.fault == REMOVE_MEMBER, true);
+        cluster[id].involved = vec![self.node];
         cluster[id].pace_itself(Turn::Removal, Effect::Removal);
         cluster.announce_step(id, &format!("{} {}", cluster[id].name, self.node), &action, seen);
         Ok(())
@@ -86,7 +107,7 @@ impl ActiveFault for Removal {
         match self.next_phase(cluster) {
             Err(why) => {
                 let text = format!("{} may be outside the cluster: {why}", self.node);
-                cluster.finish(id, Step::HealFailed, text, Value::Null);
+                self.give_up(cluster, text, Value::Null);
             }
             Ok(Phase::Over) => {}
             Ok(phase) => {
@@ -102,11 +123,12 @@ impl ActiveFault for Removal {
 }
 
 impl Removal {
-    /// Removes one of the nodes.
-    fn new(Request { nodes, roster, stream, .. }: Request<'_>) -> Box<Self> {
+    /// Takes one of the nodes.
+    fn new(Request { fault, nodes, roster, stream, .. }: Request<'_>) -> Box<Self> {
         let members = Vec::from_iter(nodes.iter().filter(|it| roster.members.contains(it)));
         let node = stream.pick(&members).map_or(nodes[0], |node| **node);
         Box::new(Self {
+            fault,
             id: 0,
             node,
             phase: Phase::Queued,
@@ -124,7 +146,7 @@ impl Removal {
         let is_settled = cluster.membership.unsettled_since_ms.is_none();
         let phase = self.phase;
         Ok(match phase {
-            Phase::Queued => self.admit_removal(cluster, is_due),
+            Phase::Queued => self.admit(cluster, is_due),
             Phase::Leaving => match self.repeat_command(cluster) {
                 None => Phase::Leaving,
                 Some(Ok(())) => Phase::Left,
@@ -136,13 +158,22 @@ impl Removal {
             Phase::Left if !cluster.has_effect(&Effect::ShuttingDown(self.node)) => {
                 self.stop_removed_node(cluster)?
             }
-            Phase::Removed if is_due && is_settled => Phase::Joining,
+            Phase::Removed if is_due && is_settled => {
+                let changing = *cluster.membership.changing.get_or_insert(self.id);
+                match changing {
+                    id if id == self.id => Phase::Joining,
+                    id if cluster.find(id).is_some() => Phase::Removed,
+                    _ => return Err(INCOMPLETE.to_owned()),
+                }
+            }
             Phase::Joining if self.repeat_command(cluster).transpose()?.is_some() => {
-                cluster.environment.mark_rejoined(self.node).map_err(|it| it.to_string())?;
-                cluster[self.id].effects.push(Effect::Joining(self.node));
+                self.prepare_first_start(cluster).map_err(|it| it.to_string())?;
                 Phase::Starting
             }
             Phase::Starting => self.start_joined_node(cluster),
+            Phase::Confirming if self.repeat_command(cluster).transpose()?.is_some() => {
+                self.complete_join(cluster)
+            }
             Phase::Reverting if self.repeat_command(cluster).transpose()?.is_some() => {
                 if cluster.state(self.node).owner() == Some(self.id) {
                     return Err("it has exited although `leave` failed".to_owned());
@@ -155,22 +186,37 @@ impl Removal {
         })
     }
 
-    fn admit_removal(&self, cluster: &mut Cluster, is_due: bool) -> Phase {
-        let MembershipGuard { outside, unsettled_since_ms, needs_all_replicas, .. } =
+    fn admit(&self, cluster: &mut Cluster, is_due: bool) -> Phase {
+        let MembershipGuard { changing, unsettled_since_ms, needs_all_replicas, .. } =
             cluster.membership;
-        let (why, may_pass) = if !cluster.roster.members.contains(&self.node) {
+        let (node, joins) = (self.node, *self.fault == ADD_MEMBER);
+        let mut earlier =
+            cluster.active.iter().filter(|it| it.id < self.id && it.has(&Effect::Removal));
+        let refusal;
+        let (why, may_pass) = if !cluster.roster.members.contains(&node) {
             ("its node is not a member", false)
         } else if needs_all_replicas {
             ("another fault of the run destroys data, so every replica is needed", false)
-        } else if outside.is_some() || unsettled_since_ms.is_some() {
-            ("an earlier membership change was not complete", true)
-        } else if cluster.state(self.node) != NodeState::Up {
+        } else if changing.is_some()
+            || unsettled_since_ms.is_some()
+            || joins && earlier.clone().any(|it| it.involved == [node])
+        {
+            let is_given_up = changing.is_some_and(|id| cluster.find(id).is_none());
+            (INCOMPLETE, !(is_given_up && cluster.is_resizable()))
+        } else if let Err(error) = cluster.settings.after_moving(&[node], joins) {
+            let may_grow = matches!(error, ChangeError::TooFewMembers) && earlier.next().is_some();
+            refusal = error.to_string();
+            (&*refusal, may_grow)
+        } else if cluster.has_effect(&Effect::OfflineCommand(node))
+            || !joins && cluster.state(node) != NodeState::Up
+        {
             ("its node was down", true)
-        } else if !cluster.has_room_to_stop(self.node) {
+        } else if !joins && !cluster.has_room_to_stop(node) {
             ("more nodes would be down than max-down allows", true)
         } else {
-            cluster.membership.outside = Some((self.node, self.id));
-            return Phase::Leaving;
+            cluster.membership.changing = Some(self.id);
+            cluster.membership.outside = (!joins).then_some((node, self.id));
+            return if joins { Phase::Joining } else { Phase::Leaving };
         };
         if may_pass && !is_due {
             return Phase::Queued;
@@ -187,7 +233,10 @@ impl Removal {
             Some(command) => poll(command)?,
             None if cluster.now_ms < self.retry_ms => return None,
             None => {
-                let name = Membership::command_name(self.node);
+                let name = match self.phase {
+                    Phase::Confirming => Membership::confirmation_name(self.node),
+                    _ => Membership::command_name(self.node),
+                };
                 let route = cluster.runner.as_ref().zip(self.next_via(cluster));
                 self.command = route.map(|(runner, via)| runner.start(&name, via, is_join).into());
                 (self.attempts, self.attempt_ms) = (self.attempts + 1, cluster.now_ms);
@@ -198,11 +247,21 @@ impl Removal {
             }
         };
         (self.command, self.retry_ms) = (None, cluster.now_ms + RETRY_MS);
+        cluster[self.id].effects.retain(|it| !matches!(it, Effect::Retrying { .. }));
         let Err(why) = result else { return Some(Ok(())) };
+        // Stored simulations have clusters of a fixed size, and replay only without a pause.
+        if cluster.is_resizable() {
+            cluster[self.id].effects.push(Effect::Retrying { since_ms: self.since_ms });
+        }
         cluster.membership.unsettled_since_ms = Some(cluster.now_ms);
-        let is_last = self.phase == Phase::Reverting || self.attempt_ms >= self.give_up_ms(cluster);
-        let command = if is_join { "join" } else { "leave" };
-        is_last.then(|| Err(format!("`{command}` keeps failing: {why}")))
+        let is_last =
+            self.phase == Phase::Reverting || self.attempt_ms >= cluster.give_up_ms(self.since_ms);
+        let command = match self.phase {
+            Phase::Leaving => "`leave`",
+            Phase::Confirming => "`joined` or `list`",
+            _ => "`join`",
+        };
+        is_last.then(|| Err(format!("{command} keeps failing: {why}")))
     }
 
     /// The other members take turns, the leader first. One that is not ready may be waiting for
@@ -215,9 +274,11 @@ impl Removal {
         others.get(self.attempts.checked_rem(others.len())?).copied()
     }
 
-    fn give_up_ms(&self, cluster: &Cluster) -> u64 {
-        let patience_ms = PATIENCE_MS.max(cluster.options.serving_deadline.as_millis() as u64);
-        self.since_ms.max(cluster.membership.disturbed_ms) + patience_ms
+    fn give_up(&self, cluster: &mut Cluster, text: String, seen: Value) {
+        if *self.fault == ADD_MEMBER {
+            cluster.report_result(self.id, Err(text.clone()));
+        }
+        cluster.finish(self.id, Step::HealFailed, text, seen);
     }
 
     /// Takes the node over from any other fault, which must not start it again.
@@ -237,7 +298,48 @@ impl Removal {
             text += ", and its data is deleted";
         }
         cluster.report_result(self.id, Ok(text));
-        Ok(Phase::Removed)
+        if cluster.is_resizable() {
+            cluster.set_state(node, NodeState::Outside);
+            cluster.set_member(node, false);
+            (cluster.membership.outside, cluster.membership.changing) = (None, None);
+        }
+        if *self.fault == REMOVE_MEMBER {
+            return Ok(Phase::Removed);
+        }
+        cluster.finish(self.id, Step::Healed, LASTS.to_owned(), Value::Null);
+        Ok(Phase::Over)
+    }
+
+    fn prepare_first_start(&self, cluster: &mut Cluster) -> Result<(), EnvironmentError> {
+        let Self { id, node, .. } = *self;
+        cluster.environment.mark_rejoined(node)?;
+        if cluster.records_settings() {
+            for change in cluster.settings.changes_to_join(node) {
+                let mut action = action_on(FaultKind::Other, &[node]);
+                action.setting = Some(cluster.settings.describe(change));
+                (action.stops_nodes, action.is_gradual) = (*self.fault == REMOVE_MEMBER, true);
+                cluster[id].aimed = Some(action);
+                cluster.change_setting(change)?;
+            }
+        }
+        if cluster.is_resizable() {
+            cluster.set_state(node, NodeState::Dead { by: Some(id) });
+            cluster.set_member(node, true);
+        }
+        cluster.membership.outside = Some((node, id));
+        cluster[id].effects.push(Effect::Joining(node));
+        Ok(())
+    }
+
+    fn complete_join(&self, cluster: &mut Cluster) -> Phase {
+        cluster.membership.changing = None;
+        let (mut text, mut seen) = (format!("{} has joined and is ready", self.node), Value::Null);
+        if *self.fault == ADD_MEMBER {
+            cluster.report_result(self.id, Ok(std::mem::replace(&mut text, LASTS.to_owned())));
+        }
+        cluster[self.id].aimed.iter().for_each(|action| record_action(action, &mut seen));
+        cluster.finish(self.id, Step::Healed, text, seen);
+        Phase::Over
     }
 
     fn start_joined_node(&mut self, cluster: &mut Cluster) -> Phase {
@@ -245,14 +347,14 @@ impl Removal {
         // Another fault can only have taken a node that was ready.
         if cluster.state(node).owner() != Some(self.id) {
             cluster.membership.outside = None;
-            let text = format!("{node} has joined and is ready");
-            cluster.finish(self.id, Step::Healed, text, Value::Null);
-            return Phase::Over;
+            cluster[self.id].effects.retain(|it| *it != Effect::Joining(node));
+            let is_complete = !cluster.roster.confirms_joins;
+            return if is_complete { self.complete_join(cluster) } else { Phase::Confirming };
         }
-        if cluster.now_ms >= self.give_up_ms(cluster) {
+        if cluster.now_ms >= cluster.give_up_ms(self.since_ms) {
             let text = format!("{node} does not serve after `join`");
             let seen = json!({ "not_serving": [node.to_string()] });
-            cluster.finish(self.id, Step::HealFailed, text, seen);
+            self.give_up(cluster, text, seen);
             return Phase::Over;
         }
         if !cluster.state(node).is_dead() {

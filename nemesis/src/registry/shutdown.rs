@@ -60,9 +60,18 @@ struct Shutdown {
 }
 
 impl Cluster<'_> {
+    /// Stored simulations of a role's `upgrade` have to replay event for event.
+    pub(super) fn records_settings(&self) -> bool {
+        self.environment.is_in_real_time()
+            || !self.roster.settings.is_empty()
+            || self.is_resizable()
+    }
+
     /// Only then is an offline upgrade safe: a system need not support one after a crash.
     pub(crate) fn is_stopped_gracefully(&self, node: NodeId) -> bool {
-        let NodeState::Dead { by: Some(id) } = self.state(node) else { return false };
+        let NodeState::Dead { by: Some(id) } = self.state(node) else {
+            return self.is_outside(node);
+        };
         self.find(id).is_some_and(|it| it.name == STOP.name && it.outcome == Some(Step::Installed))
     }
 }
@@ -79,8 +88,7 @@ impl ActiveFault for Shutdown {
             (*fault == UPGRADE).then(|| settings.check(settings.resolve(node, &self.argument)?));
         let mut action = action_on(FaultKind::Other, &[node]);
         (action.stops_nodes, action.is_gradual) = (true, true);
-        // Stored simulations of a role's `upgrade` have to replay event for event.
-        if cluster.environment.is_in_real_time() || !cluster.roster.settings.is_empty() {
+        if cluster.records_settings() {
             action.setting = change.iter().flatten().next().map(|it| settings.describe(*it));
         }
         cluster.announce(id, &text, &action, step_evidence(&text, seen));
@@ -147,13 +155,7 @@ impl Shutdown {
         let Some(change) = self.change else { return Ok(()) };
         // Another scenario may have changed other nodes while this one shut down.
         let change = cluster.settings.check(change).map_err(|error| error.to_string())?;
-        let setting = cluster.settings.describe(change);
-        let changed = match cluster.roster.settings.is_empty() {
-            _ if setting.from == setting.to => Ok(()),
-            true => cluster.environment.upgrade(self.node),
-            false => cluster.environment.change_setting(self.node, &setting.name, &setting.to),
-        };
-        changed.map(|()| cluster.settings.apply(change)).map_err(|error| error.to_string())
+        cluster.change_setting(change).map_err(|error| error.to_string())
     }
 
     /// How the node has ended, or why that was not graceful; nothing while it may still run.

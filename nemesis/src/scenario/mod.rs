@@ -16,6 +16,7 @@ mod feasibility;
 mod parameters;
 mod parse;
 mod print;
+mod procedures;
 mod schedule;
 #[doc(hidden)]
 pub mod step;
@@ -65,6 +66,8 @@ pub struct Scenario {
     pub(crate) required_steps: usize,
     /// The faults that take turns in a random schedule, each with its value of `--faults`.
     pub(crate) turns: Vec<(String, Step)>,
+    /// The steps of the procedures that it names.
+    nested: Vec<Step>,
 }
 
 #[derive(Clone, Debug)]
@@ -109,8 +112,12 @@ impl Scenario {
         self.steps.into_iter().map(|step| step.kind)
     }
 
+    fn all_steps(&self) -> impl Iterator<Item = &Step> {
+        self.steps.iter().chain(&self.nested)
+    }
+
     fn actions(&self) -> impl Iterator<Item = &Action> {
-        self.steps.iter().filter_map(|step| Some(step.action()?.0))
+        self.all_steps().filter_map(|step| Some(step.action()?.0))
     }
 
     /// The faults that take turns in a random schedule, in order, even those that it has no time
@@ -122,8 +129,7 @@ impl Scenario {
     /// Its steps that inject a fault of the registry, each with that fault.
     pub fn faults(&self) -> impl Iterator<Item = (&str, &'static FaultType)> {
         let of_actions = self
-            .steps
-            .iter()
+            .all_steps()
             .filter_map(|it| Some((it.text.as_str(), it.action()?.0.fault_type()?)));
         // A call event needs the same of its environment as a slow function.
         let at_calls = self.steps.iter().filter(|it| it.awaited_function().is_some());
@@ -156,7 +162,7 @@ impl Scenario {
 
     /// The first step that needs a missing primitive, and why that is missing.
     pub fn unsupported_step(&self, capabilities: &Capabilities) -> Option<(&str, String)> {
-        self.steps.iter().find_map(|step| {
+        self.all_steps().find_map(|step| {
             let available = capabilities.for_fault(step.is_plain_power_failure());
             let why = crate::fault::missing(&Vec::from_iter(step.needs()), &available)?;
             Some((step.text.as_str(), why))
@@ -202,7 +208,7 @@ impl Scenario {
 
     /// Whether it needs this primitive of the environment.
     pub fn needs(&self, need: Need) -> bool {
-        self.steps.iter().flat_map(Step::needs).any(|one| one == need)
+        self.all_steps().flat_map(Step::needs).any(|one| one == need)
     }
 
     /// Why an environment cannot follow it; nothing if it can.
@@ -242,7 +248,7 @@ impl Scenario {
             StepKind::Inject { action: Action::Exact(_, fault), .. } => fault.needs_leader(),
             _ => step.action().is_some_and(|(action, _)| action.is(FaultType::needs_leader)),
         };
-        self.steps.iter().find(needs_leader).map(|step| step.text.as_str())
+        self.all_steps().find(needs_leader).map(|step| step.text.as_str())
     }
 
     /// How long its fixed waits take together; 0 for a random schedule, which fits any length.

@@ -78,6 +78,11 @@ impl Scenario {
     /// # Errors
     /// The first word that is not understood.
     pub fn parse(text: &str, roster: &Roster) -> Result<Self, ScenarioError> {
+        let steps = Self::parse_steps(text, roster)?;
+        Ok(Self { steps, ..Self::default() }.with_procedures(roster))
+    }
+
+    pub(super) fn parse_steps(text: &str, roster: &Roster) -> Parsed<Vec<Step>> {
         let code = text.lines().map(|line| line.split('#').next().unwrap_or_default());
         let written =
             code.flat_map(|line| line.split(';')).map(str::trim).filter(|it| !it.is_empty());
@@ -99,7 +104,7 @@ impl Scenario {
             true => {
                 Err(ScenarioError { message: "the scenario has no steps".to_owned(), span: 0..0 })
             }
-            false => Ok(Self { steps, ..Self::default() }),
+            false => Ok(steps),
         }
     }
 }
@@ -518,6 +523,9 @@ pub(super) fn check(action: &Action, target: &Target, roster: &Roster) -> Result
                 || possible.iter().any(|it| !roster.upgradable.contains(it))) =>
         {
             Err(ChangeError::NoPath.to_string())
+        }
+        _ if action.joins().is_some() && roster.spare_members.is_none() => {
+            Err(format!("{} needs a system file with `initial` in [membership]", action.name()))
         }
         Action::Named(fault, _)
             if action.uses(Feature::Membership)

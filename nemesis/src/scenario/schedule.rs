@@ -13,6 +13,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use targets_core::links::NodeId;
 use targets_core::seed::{Seed, Stream};
 
+/// The group of `add-member` and `decommission`. No command has a space in its name.
+const RESIZING: &str = "resized cluster";
+
 /// Whether this name after `--faults` is for [`schedule`], and not for a plan.
 pub fn is_scheduled_as_scenario(name: &str, roster: &Roster) -> bool {
     name.contains('@')
@@ -37,6 +40,7 @@ pub fn schedule(
         }
         default_target(name, roster)?;
     }
+    roster.check_procedures()?;
     if !names.iter().any(|name| is_scheduled_as_scenario(name, roster)) {
         return Ok(Vec::new());
     }
@@ -49,6 +53,7 @@ pub fn schedule(
             let group = match fault {
                 // They have the same victim, so they take turns.
                 Some(fault) if fault.damages_files() => "damaged files",
+                Some(fault) if fault.resizes_cluster() => RESIZING,
                 Some(fault) if !fault.is_shutdown() => fault.class,
                 _ => name,
             };
@@ -69,12 +74,16 @@ pub fn schedule(
                 registry::members(name).any(|it| it.feature == Some(Feature::Membership))
             });
             let steps = gradual_upgrade(roster, main_phase_ms, changes_members, &mut stream);
-            return Scenario { steps, turns: faults, ..Scenario::default() };
+            return Ok(Scenario { steps, turns: faults, ..Scenario::default() });
+        } else if group == RESIZING {
+            let steps = spread_over(main_phase_ms, resizing_steps(roster, &faults)?, roster);
+            return Ok(Scenario { steps, turns: faults, ..Scenario::default() });
         }
         let mut windows = windows(class, main_phase_ms, options, &mut stream);
         let actions = || faults.iter().filter_map(|(_, step)| Some(step.action()?.0));
         // A node is upgraded only once, so the upgrade has to finish.
-        let is_upgrade = actions().any(|action| action.uses(Feature::Upgrade));
+        let is_upgrade =
+            actions().any(|it| it.uses(Feature::Upgrade) || roster.is_migration(it.name()));
         let is_damage = actions().any(|it| it.is(FaultType::damages_files));
         stream.shuffle(&mut faults);
         let required = if roster.fits_every_value || is_damage {
@@ -103,34 +112,67 @@ pub fn schedule(
         let latest_ms =
             windows.last().map(|(start_ms, stop_ms)| main_phase_ms - (stop_ms - start_ms) / 2);
         let latest_fault_ms = latest_ms.filter(|_| !is_upgrade);
-        Scenario { steps, latest_fault_ms, required_steps, turns: faults }
+        let scenario =
+            Scenario { steps, latest_fault_ms, required_steps, turns: faults, nested: Vec::new() };
+        Ok(scenario.with_procedures(roster))
     };
-    Ok(classes.into_iter().map(draw).collect())
+    classes.into_iter().map(draw).collect()
 }
 
-/// Takes the nodes to their last version in random order, with some rollbacks. The changes are
-/// spread from 10 % to 80 % of the main phase, so that the cluster is mixed for most of it.
+/// Takes the nodes to their last version in random order, with some rollbacks.
 fn gradual_upgrade(
     roster: &Roster,
     main_phase_ms: u64,
     changes_members: bool,
     stream: &mut Stream,
 ) -> Vec<Step> {
-    let (mut settings, mut groups) = (ClusterSettings::new(roster), Vec::<Vec<_>>::new());
-    let detours_until = settings.remaining_changes();
-    while let Some(change) = settings.draw(stream, groups.len() < detours_until) {
-        match groups.last_mut().filter(|_| changes_members && settings.has_last_old_node()) {
-            Some(group) => group.push(StepKind::of_change(change, &settings)),
-            None => groups.push(vec![StepKind::of_change(change, &settings)]),
-        }
+    let (mut settings, mut steps) = (ClusterSettings::new(roster), Vec::new());
+    // A change of members may take away the version that a rollback needs.
+    let detours_until = if changes_members { 0 } else { settings.remaining_changes() };
+    roster.members.iter().filter(|_| changes_members).for_each(|it| settings.set_member(*it, true));
+    while let Some(change) = settings.draw(stream, steps.len() < detours_until) {
+        let kind = StepKind::of_change(change, &settings);
+        steps.push(Step { text: kind.print(roster), kind });
         settings.apply(change);
     }
-    let last = groups.len().saturating_sub(1) as u64;
-    let kinds = (0..).zip(groups).flat_map(|(turn, group): (u64, _)| {
+    spread_over(main_phase_ms, steps, roster)
+}
+
+/// Grows the cluster as far as possible and shrinks it again, or the reverse if it has no spares.
+fn resizing_steps(roster: &Roster, turns: &[(String, Step)]) -> Result<Vec<Step>, String> {
+    let (mut settings, mut steps) = (ClusterSettings::new(roster), Vec::new());
+    let mut turns =
+        Vec::from_iter(turns.iter().filter_map(|it| Some((it, it.1.action()?.0.joins()?))));
+    turns.sort_by_key(|(_, joins)| *joins == settings.outsiders().is_empty());
+    for ((value, step), joins) in turns {
+        if settings.movable_nodes(joins).is_empty() {
+            let other = Action::resizing(!joins);
+            let why = if joins { "has no spare node" } else { "has to keep three members" };
+            return Err(format!(
+                "--faults {value}: the cluster {why}; add {}, or use more nodes",
+                other.name()
+            ));
+        }
+        while let Some(node) = settings.movable_nodes(joins).pop() {
+            settings.set_member(node, joins);
+            steps.push(step.clone());
+            if value.contains('@') {
+                break;
+            }
+        }
+    }
+    Ok(steps)
+}
+
+/// Spreads lasting changes from 10 % to 80 % of the main phase, so that each state gets faults.
+fn spread_over(main_phase_ms: u64, changes: Vec<Step>, roster: &Roster) -> Vec<Step> {
+    let last = changes.len().saturating_sub(1) as u64;
+    let steps = (0..).zip(changes).flat_map(|(turn, change): (u64, _)| {
         let percent = (70 * turn).checked_div(last).map_or(50, |it| 10 + it);
-        [StepKind::At { ms: main_phase_ms * percent / 100 }].into_iter().chain(group)
+        let kind = StepKind::At { ms: main_phase_ms * percent / 100 };
+        [Step { text: kind.print(roster), kind }, change]
     });
-    kinds.map(|kind| Step { text: kind.print(roster), kind }).collect()
+    steps.collect()
 }
 
 /// Moves one turn of each value to the front, and returns the number of values.
@@ -216,7 +258,7 @@ impl Scheduler<'_> {
         fault: &FaultType,
         given: Option<Target>,
     ) -> Result<NodeId, String> {
-        let victims = self.roster.victims();
+        let victims = self.roster.without_spare_members().victims();
         let mut pool = match given {
             Some(Target::Nodes(nodes) | Target::OneOf(nodes)) => nodes,
             Some(_) => {

@@ -217,9 +217,24 @@ impl Action {
         }
     }
 
-    /// Whether it takes its nodes one at a time, and waits for each to run.
-    pub(crate) fn needs_running_node(&self) -> bool {
-        self.is(FaultType::is_shutdown) || matches!(self, Self::Command(_))
+    /// Whether it takes its nodes one at a time.
+    pub(crate) fn takes_nodes_in_turn(&self) -> bool {
+        self.is(|it| it.is_shutdown() || it.resizes_cluster()) || matches!(self, Self::Command(_))
+    }
+
+    /// If it resizes the cluster: whether its nodes join, or else leave.
+    pub fn joins(&self) -> Option<bool> {
+        self.is(FaultType::resizes_cluster).then(|| self.is(|it| *it == registry::ADD_MEMBER))
+    }
+
+    /// The inverse of [`Self::joins`].
+    pub fn resizing(joins: bool) -> Self {
+        Self::named(if joins { &registry::ADD_MEMBER } else { &registry::DECOMMISSION })
+    }
+
+    /// Whether it is a command for stopped nodes.
+    pub(crate) fn is_offline(&self, roster: &Roster) -> bool {
+        matches!(self, Self::Command(name) if roster.offline_commands.contains(name))
     }
 
     pub fn as_verb(&self) -> Option<&'static Verb> {
@@ -287,6 +302,7 @@ impl Action {
     /// Whether it chooses its own nodes, even at an event.
     pub fn is_cluster_wide(&self) -> bool {
         self.is(|fault| fault.entry().is_some_and(|entry| !entry.fits_one_node()))
+            || self.joins() == Some(true)
     }
 
     /// The entry of the registry that says what it needs.

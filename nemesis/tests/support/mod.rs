@@ -349,7 +349,11 @@ impl Environment for Cluster {
         Ok(())
     }
 
-    fn upgrade(&mut self, _: NodeId) -> Result<(), EnvironmentError> {
+    fn change_setting(&mut self, _: NodeId, _: &str, _: &str) -> Result<(), EnvironmentError> {
+        Ok(())
+    }
+
+    fn release_files(&mut self, _: NodeId) -> Result<(), EnvironmentError> {
         Ok(())
     }
 

@@ -14,6 +14,7 @@ use std::path::Path;
 use std::process::{Command, Stdio};
 use targets_core::image_defaults::ImageDefaults;
 use targets_core::node::NodeConfig;
+use targets_core::node_settings::encode_nodes;
 
 /// The texts of configuration files, by the paths that `{file:PATH}` gives.
 pub(super) type Templates = BTreeMap<String, String>;
@@ -27,7 +28,7 @@ pub fn data_folder(node: &NodeConfig) -> Result<String, String> {
 }
 
 /// Writes the node's configuration files, unless it has them: servers rewrite theirs. One whose
-/// template has changed with a setting is replaced.
+/// template has changed with a setting or with the members is replaced.
 pub fn write_files(templates: &Templates, seat: Seat<'_>) -> Result<(), String> {
     for (name, template) in templates {
         let path = seat.file(name);
@@ -36,14 +37,16 @@ pub fn write_files(templates: &Templates, seat: Seat<'_>) -> Result<(), String> 
             ".{}.template",
             path.file_name().unwrap_or_default().display()
         ));
-        if path.exists() && fs::read_to_string(&used).is_ok_and(|it| it == *template) {
+        let members = template.contains("{members").then(|| encode_nodes(seat.non_members));
+        let source = members.unwrap_or_default() + template;
+        if path.exists() && fs::read_to_string(&used).is_ok_and(|it| it == source) {
             continue;
         }
         let text = seat.fill(&escape_foreign_braces(template));
         let text =
             text.map_err(|error| UnknownPlace { text: name.clone(), ..error }.to_string())?;
         write_durably(path, &text)
-            .and_then(|()| write_durably(&used, template))
+            .and_then(|()| write_durably(&used, &source))
             .map_err(|error| format!("{}: {error}", path.display()))?;
     }
     Ok(())

@@ -4,6 +4,7 @@ use super::template::{self, LISTS, UnknownPlace};
 use std::cell::RefCell;
 use std::net::SocketAddr;
 use std::path::Path;
+use targets_core::links::NodeId;
 use targets_core::node_names::{self, NodeLabel};
 
 const PLACEHOLDERS: &[&str] = &[
@@ -16,6 +17,7 @@ const PLACEHOLDERS: &[&str] = &[
     "peers:PATTERN",
     "nodes:PATTERN",
     "each:PATTERN",
+    "members:PATTERN",
     "env:NAME",
     "vary:NAME",
 ];
@@ -34,6 +36,10 @@ pub struct Seat<'a> {
     pub data: &'a str,
     /// What the nodes are called; empty for the default names.
     pub labels: &'a [NodeLabel],
+    /// The nodes that `{members:PATTERN}` leaves out.
+    pub non_members: &'a [NodeId],
+    /// The value of `{shared}`, which only the commands of faults have.
+    pub shared: Option<&'a str>,
     /// Whether a text is only validated, so that variables need not be set.
     pub is_draft: bool,
 }
@@ -41,7 +47,15 @@ pub struct Seat<'a> {
 impl<'a> Seat<'a> {
     /// A node of this process's cluster, as clients see it.
     pub fn new(me: usize, nodes: &'a [SocketAddr]) -> Self {
-        Self { me, nodes, data: "", labels: node_names::installed(), is_draft: false }
+        Self {
+            me,
+            nodes,
+            data: "",
+            labels: node_names::installed(),
+            non_members: &[],
+            shared: None,
+            is_draft: false,
+        }
     }
 
     /// Fills the places of a text.
@@ -112,6 +126,7 @@ impl<'a> Seat<'a> {
             }
         }
         nodes.retain(|node| list.name != "peers" || *node != self.me);
+        nodes.retain(|it| list.name != "members" || !self.non_members.contains(&NodeId(*it as u8)));
         // The pattern of an empty list is validated too.
         self.fill(pattern)?;
         nodes.into_iter().map(|me| Self { me, ..*self }.fill(pattern)).collect()
@@ -125,6 +140,7 @@ impl<'a> Seat<'a> {
             ("ip", None) => Some(address.ip().to_string()),
             ("port", None) => Some(self.port().to_string()),
             ("data", None) => Some(self.data.to_owned()),
+            ("shared", None) => self.shared.map(str::to_owned),
             ("file", Some(template)) => Some(self.file(template)),
             ("env", Some(_)) if self.is_draft => Some(String::new()),
             ("env", Some(variable)) => std::env::var(variable).ok(),

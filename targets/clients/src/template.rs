@@ -142,7 +142,7 @@ fn place(text: &str) -> Option<(&str, Option<&str>, usize)> {
 }
 
 /// The placeholders that list nodes.
-pub(super) const LISTS: [&str; 3] = ["nodes", "peers", "each"];
+pub(super) const LISTS: [&str; 4] = ["nodes", "peers", "each", "members"];
 
 /// The length of what may follow the name of a list: `.ROLE`, `(SEPARATOR)`, or both.
 fn list_options((name, rest): (&str, &str)) -> Option<usize> {

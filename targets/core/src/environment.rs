@@ -385,6 +385,13 @@ pub trait Environment: Send {
         Err(unsupported("changing how a node starts"))
     }
 
+    /// Makes the files of a stopped node durable, and lets commands change them until it starts.
+    #[doc(hidden)]
+    fn release_files(&mut self, node: NodeId) -> Result<(), EnvironmentError> {
+        let _ = node;
+        Err(unsupported("commands on stopped nodes"))
+    }
+
     /// Empties the disk of a node that does not run: it returns under its name and knows nothing.
     fn wipe(&mut self, node: NodeId) -> Result<(), EnvironmentError> {
         let _ = node;

@@ -26,6 +26,8 @@ pub enum Query {
     },
     /// That of `pending` in `[effects]`.
     Pending,
+    /// Those of `verify`, and `list` on each member.
+    FinalInvariants,
 }
 
 /// Starts the commands of a query in the background.

@@ -16,6 +16,17 @@ pub const UPGRADED: &str = "is upgraded";
 /// Present if the node starts as `[membership]` says.
 pub const REJOINED: &str = "has rejoined";
 
+/// The nodes that are not members, if those differ from the first ones.
+pub const OUTSIDERS: &str = "not members";
+
+pub fn encode_nodes(nodes: &[NodeId]) -> String {
+    serde_json::json!(nodes).to_string()
+}
+
+pub fn decode_nodes(value: &str) -> Vec<NodeId> {
+    serde_json::from_str(value).unwrap_or_default()
+}
+
 /// The value of [`SETTINGS_VARIABLE`], if a node needs it.
 pub fn settings_variable(settings: &NodeSettings) -> Option<String> {
     (!settings.is_empty()).then(|| serde_json::json!(settings).to_string())

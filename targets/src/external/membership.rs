@@ -1,14 +1,18 @@
 //! `[membership]`: the commands that remove a node from the cluster and add it again.
 
+use super::SystemFile;
 use super::steps::Timeout;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
+use std::num::NonZeroU8;
 use targets_clients::description::Command;
 use targets_clients::roles::Topology;
 use targets_core::links::NodeId;
+use targets_core::node_settings::{NodeSettings, OUTSIDERS, decode_nodes};
 
 /// No custom fault has a space in its name.
 const COMMAND_PREFIX: &str = "member ";
+const CONFIRMATION_PREFIX: &str = "new member ";
 
 /// How a node leaves and joins. Both commands run on another member, and must be idempotent.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -19,6 +23,12 @@ pub struct Membership {
     pub leave: Command,
     /// Succeeds once the stopped node may start as a member.
     pub join: Command,
+    /// Completes a join once the node runs, as the promotion of a learner does.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub joined: Option<Command>,
+    /// How many members start. With it, the cluster can grow and shrink.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub initial: Option<NonZeroU8>,
     /// Prints the name or the IP address of each member, as the node that it runs on knows them.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub list: Option<Command>,
@@ -36,6 +46,41 @@ pub struct Membership {
     pub timeout: Option<Timeout>,
 }
 
+/// What the engine asks of the commands.
+#[derive(Clone, Copy, PartialEq)]
+pub(super) enum MemberStep {
+    Leave,
+    Join,
+    Confirm,
+}
+
+impl SystemFile {
+    /// The nodes that do not start with the cluster: the last of its possible members.
+    #[doc(hidden)]
+    pub fn spare_members(&self, topology: &Topology) -> Vec<NodeId> {
+        let spares =
+            |it: &Membership| Some(it.members(topology).get(it.initial?.get().into()..)?.to_vec());
+        self.membership.as_ref().and_then(spares).unwrap_or_default()
+    }
+
+    /// These nodes, and those of the roles that are never members.
+    pub(super) fn non_members(&self, topology: &Topology, outsiders: &[NodeId]) -> Vec<NodeId> {
+        let eligible = topology.select(self.membership.as_ref().and_then(|it| it.on.as_deref()));
+        let all = (0..topology.nodes().len() as u8).map(NodeId);
+        all.filter(|it| outsiders.contains(it) || !eligible.contains(it)).collect()
+    }
+
+    /// The same as a starting node has been told them.
+    pub(super) fn non_members_at_start(
+        &self,
+        topology: &Topology,
+        settings: &NodeSettings,
+    ) -> Vec<NodeId> {
+        let told = settings.get(OUTSIDERS).map(|it| decode_nodes(it));
+        self.non_members(topology, &told.unwrap_or_else(|| self.spare_members(topology)))
+    }
+}
+
 impl Membership {
     /// The name under which [`Operator::run_fault`](super::Operator::run_fault) removes this node.
     /// Its undo adds the node again.
@@ -43,9 +88,19 @@ impl Membership {
         format!("{COMMAND_PREFIX}{}", node.0)
     }
 
-    /// The inverse of [`Self::command_name`].
-    pub(super) fn subject_of(name: &str) -> Option<NodeId> {
-        name.strip_prefix(COMMAND_PREFIX)?.parse().ok().map(NodeId)
+    /// The same for `joined` and `list`, once this node runs.
+    #[doc(hidden)]
+    pub fn confirmation_name(node: NodeId) -> String {
+        format!("{CONFIRMATION_PREFIX}{}", node.0)
+    }
+
+    /// The inverse of those two.
+    pub(super) fn step_of(name: &str, is_undo: bool) -> Option<(MemberStep, NodeId)> {
+        let (step, number) = match name.strip_prefix(COMMAND_PREFIX) {
+            Some(number) => (if is_undo { MemberStep::Join } else { MemberStep::Leave }, number),
+            None => (MemberStep::Confirm, name.strip_prefix(CONFIRMATION_PREFIX)?),
+        };
+        Some((step, NodeId(number.parse().ok()?)))
     }
 
     /// The nodes that may leave.
@@ -55,12 +110,17 @@ impl Membership {
         members
     }
 
-    /// `join` or `leave`, with `{via:PATTERN}` bound to the node of this name.
-    pub(super) fn command(&self, is_join: bool, via: &str) -> Command {
+    /// The command of a step, with `{via:PATTERN}` bound to the node of this name.
+    pub(super) fn command(&self, step: MemberStep, via: &str) -> Option<Command> {
         let bind = |text: &String| text.replace("{via:", &format!("{{nodes.{via}:"));
-        match if is_join { &self.join } else { &self.leave } {
+        let command = match step {
+            MemberStep::Leave => &self.leave,
+            MemberStep::Join => &self.join,
+            MemberStep::Confirm => self.joined.as_ref()?,
+        };
+        Some(match command {
             Command::Text(text) => Command::Text(bind(text)),
             Command::Words(words) => Command::Words(words.iter().map(bind).collect()),
-        }
+        })
     }
 }

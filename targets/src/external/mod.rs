@@ -30,6 +30,7 @@ mod effects;
 mod file;
 pub mod greeting;
 mod leader;
+mod member_commands;
 mod membership;
 mod node_counts;
 mod node_probe;

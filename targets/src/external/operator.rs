@@ -3,13 +3,14 @@
 
 use super::SystemConfig;
 use super::conditions::{MISMATCH, inequality};
+use super::member_commands::MemberState;
 use super::membership::Membership;
 use super::steps::{RequestLine, Step, Timeout};
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::io::Write;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 use targets_clients::description::Command;
 use targets_clients::drivers::{HttpProbe, Page};
@@ -21,6 +22,7 @@ use targets_core::secrets::{mask, mask_quoted};
 use targets_linux::cluster::{ClientsNetwork, NodeCommand, NodeShell, RealCluster, log};
 
 const LOGGED_BYTES_MAX: usize = 64 << 10;
+const NO_SHELL: &str = "this environment cannot run commands on nodes";
 const RETRY_EVERY: Duration = Duration::from_millis(200);
 
 /// How long one attempt of a readiness check may take.
@@ -50,6 +52,9 @@ pub struct Operator {
     pub(super) network: ClientsNetwork,
     shells: Vec<Option<Arc<dyn NodeShell>>>,
     log: PathBuf,
+    pub(super) members: Mutex<MemberState>,
+    /// The contents of `{shared}`, if the nodes have copies.
+    shared_archive: Mutex<String>,
 }
 
 impl Operator {
@@ -67,7 +72,11 @@ impl Operator {
         log: &Path,
     ) -> Self {
         let topology = config.description.topology(book.nodes() as u8);
-        Self { config, topology, book, network: ClientsNetwork::OWN, shells, log: log.into() }
+        let mut members = MemberState::default();
+        members.outside.extend(config.description.spare_members(&topology));
+        let (members, shared_archive) = (members.into(), Mutex::default());
+        let (network, log) = (ClientsNetwork::OWN, log.into());
+        Self { config, topology, book, network, shells, log, members, shared_archive }
     }
 
     /// Runs the `prepare` steps of a node that has not started yet.
@@ -139,28 +148,19 @@ impl Operator {
     /// It failed, or took too long.
     pub fn run_fault(&self, name: &str, node: NodeId, is_undo: bool) -> Result<String, StepError> {
         if let Some(membership) = &self.config.description.membership
-            && let Some(subject) = Membership::subject_of(name)
+            && let Some(change) = Membership::step_of(name, is_undo)
         {
-            let via = &self.topology.nodes()[usize::from(node.0)].label.name;
-            let run = Some(membership.command(is_undo, via));
-            let step = Step { run, timeout: membership.timeout, ..Step::default() };
-            let timeout = Timeout::or_default(step.timeout);
-            let result = self.run_for(&step, node, subject, timeout, &|| false);
-            let output = self.logged(&step, subject, result)?;
-            // A node may become a member only by starting, so `join` proves nothing yet.
-            if membership.list.is_some() && !is_undo {
-                let list = Step { run: membership.list.clone(), ..step };
-                self.confirm_removal(&list, node, subject)?;
-            }
-            return Ok(output);
+            return self.change_member(membership, change, node);
         }
         let fault = &self.config.description.faults[name];
         let run = if is_undo { fault.undo.clone() } else { Some(fault.run.clone()) };
-        let step = Step { run, timeout: fault.timeout, ..Step::default() };
+        let step =
+            Step { run, timeout: fault.timeout, is_offline: fault.is_offline(), ..Step::default() };
         let promise = |undo: &Command| {
             let (me, nodes) = (usize::from(node.0), self.addresses_at(node));
-            let words =
-                Seat::new(me, &nodes).fill_words(&undo.words()?).map_err(|it| it.to_string())?;
+            let shared = self.shells[me].as_ref().map(|it| it.shared_directory());
+            let seat = Seat { shared: shared.as_deref(), ..Seat::new(me, &nodes) };
+            let words = seat.fill_words(&undo.words()?).map_err(|it| it.to_string())?;
             let promised = if is_undo { Vec::new() } else { words };
             self.shells[me].iter().try_for_each(|shell| shell.promise_undo(name, promised.clone()))
         };
@@ -171,28 +171,25 @@ impl Operator {
         if !is_undo {
             keep_promise()?;
         }
-        let output = self.run_logged(&step, node, &|| false)?;
+        let output = match fault.uses_shared_directory() {
+            true => self.run_with_shared_directory(&step, node)?,
+            false => self.run_logged(&step, node, &|| false)?,
+        };
         if is_undo {
             keep_promise()?;
         }
         Ok(output)
     }
 
-    /// The list has to name `via` itself, or an empty output would confirm every removal.
-    fn confirm_removal(&self, list: &Step, via: NodeId, subject: NodeId) -> Result<(), StepError> {
-        let (output, addresses) = (self.run_logged(list, via, &|| false)?, self.addresses_at(via));
-        let is_listed = |node: NodeId| {
-            let at = usize::from(node.0);
-            let names = [&*self.topology.nodes()[at].label.name, &addresses[at].ip().to_string()];
-            let mut words = output.split(|c: char| !c.is_alphanumeric() && !"._-".contains(c));
-            words.any(|word| names.contains(&word))
-        };
-        let why = match (is_listed(via), is_listed(subject)) {
-            (false, _) => format!("`list` shows neither the name nor the address of {via} itself"),
-            (true, true) => format!("`list` still shows {subject}"),
-            (true, false) => return Ok(()),
-        };
-        Err(StepError { step: shown(list), node: via, why, output })
+    /// Commands that use `{shared}` take turns, because some nodes have only a copy of it.
+    fn run_with_shared_directory(&self, step: &Step, node: NodeId) -> Result<String, StepError> {
+        let mut archive = self.shared_archive.lock().unwrap_or_else(PoisonError::into_inner);
+        let failed = |why| StepError { step: shown(step), node, why, output: String::new() };
+        let shell = self.shells[usize::from(node.0)].as_ref().ok_or(failed(NO_SHELL.to_owned()))?;
+        shell.import_shared(&archive).map_err(failed)?;
+        let output = self.run_logged(step, node, &|| false)?;
+        *archive = shell.export_shared().map_err(failed)?;
+        Ok(output)
     }
 
     /// As [`Self::run_fault`], with only the last line of the output.
@@ -215,7 +212,7 @@ impl Operator {
     }
 
     /// The addresses of all nodes, for a command on this one.
-    fn addresses_at(&self, node: NodeId) -> Vec<SocketAddr> {
+    pub(super) fn addresses_at(&self, node: NodeId) -> Vec<SocketAddr> {
         let shell = self.shells[usize::from(node.0)].as_ref();
         shell.and_then(|shell| shell.addresses()).unwrap_or_else(|| self.book.all())
     }
@@ -234,7 +231,13 @@ impl Operator {
         steps: &'a [Step],
     ) -> impl Iterator<Item = (&'a Step, NodeId)> {
         steps.iter().flat_map(|step| {
-            let nodes = match self.topology.select(step.on.as_deref()) {
+            let (mut selected, outsiders) =
+                (self.topology.select(step.on.as_deref()), self.outsiders());
+            // An invariant that names only such nodes must not pass without having run.
+            if selected.iter().any(|it| !outsiders.contains(it)) {
+                selected.retain(|it| !outsiders.contains(it));
+            }
+            let nodes = match selected {
                 servers if step.on.is_none() => vec![servers.first().copied().unwrap_or_default()],
                 nodes => nodes,
             };
@@ -242,7 +245,7 @@ impl Operator {
         })
     }
 
-    fn run_logged(
+    pub(super) fn run_logged(
         &self,
         step: &Step,
         node: NodeId,
@@ -291,7 +294,7 @@ impl Operator {
     }
 
     /// The same with the placeholders of `subject`, except for `{data}`.
-    fn run_for(
+    pub(super) fn run_for(
         &self,
         step: &Step,
         node: NodeId,
@@ -320,16 +323,20 @@ impl Operator {
         cancelled: &dyn Fn() -> bool,
     ) -> (Result<(), String>, Page) {
         let (me, (nodes, data)) = (usize::from(node.0), self.addresses_and_data(step, node));
-        let seat = Seat { data: &data, ..Seat::new(subject.0.into(), &nodes) };
+        let non_members = &self.config.description.non_members(&self.topology, &self.outsiders());
+        let shared = self.shells[me].as_ref().map(|it| it.shared_directory());
+        let (data, shared) = (&*data, shared.as_deref());
+        let seat = Seat { data, non_members, shared, ..Seat::new(subject.0.into(), &nodes) };
         let mut output = Page::default();
         let mut attempt = || {
             match (&step.run, &step.request) {
                 (Some(command), _) => {
-                    let shell = self.shells[me]
-                        .as_ref()
-                        .ok_or("this environment cannot run commands on nodes")?;
-                    let (result, printed) =
-                        shell.run(&self.expand(command, seat, timeout)?, cancelled);
+                    let shell = self.shells[me].as_ref().ok_or(NO_SHELL)?;
+                    let command = &self.expand(command, seat, timeout)?;
+                    let (result, printed) = match step.is_offline {
+                        true => shell.run_offline(command, cancelled),
+                        false => shell.run(command, cancelled),
+                    };
                     output.text = printed;
                     result?;
                 }

@@ -21,7 +21,13 @@ impl super::SystemFile {
     /// The commands of all invariants, as their results name them.
     #[doc(hidden)]
     pub fn invariant_commands(&self) -> impl Iterator<Item = String> {
-        self.cluster.verify.iter().chain(self.cluster.assert.values().flatten()).map(shown)
+        let list = self.membership.iter().filter_map(|it| Some(shown(&it.list_step()?)));
+        self.cluster
+            .verify
+            .iter()
+            .chain(self.cluster.assert.values().flatten())
+            .map(shown)
+            .chain(list)
     }
 }
 
@@ -34,6 +40,7 @@ impl Operator {
             Query::Pending => {
                 (file.effects.iter().flat_map(|it| it.pending.clone()).collect(), &None)
             }
+            Query::FinalInvariants => (file.cluster.verify.clone(), &None),
             Query::Invariant { name: None, nodes } => (file.cluster.verify.clone(), nodes),
             Query::Invariant { name: Some(name), nodes } => {
                 (file.cluster.assert.get(name).cloned().unwrap_or_default(), nodes)
@@ -65,7 +72,11 @@ impl Operator {
             }
             result
         };
-        runs.into_iter().map(result_of).collect()
+        let mut results = Vec::from_iter(runs.into_iter().map(result_of));
+        if *query == Query::FinalInvariants {
+            results.extend(self.compare_member_lists(cancelled));
+        }
+        results
     }
 
     /// All pages of a listing. Only its other text is masked, since a value may contain the digits

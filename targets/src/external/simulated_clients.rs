@@ -254,6 +254,7 @@ impl Cluster {
             self.leader.probe(&self.operator, &client)?;
         }
         let asked = self.operator.topology.client_nodes().min(self.addresses.len() as u8);
+        let asked = self.operator.outsiders().first().map_or(asked, |it| asked.min(it.0));
         if let Some(silence) = await_answers(&self.system, seat, asked)? {
             return Err(format!("{}: {}", silence.summary(), silence.why));
         }

@@ -43,6 +43,10 @@ impl SystemConfig {
         let has_image = system.image.is_some() || file.roles.values().any(|it| it.image.is_some());
         let reasons = [
             (file.runs_already(), "its nodes are running already"),
+            (
+                file.faults.values().any(|it| it.is_offline() || it.uses_shared_directory()),
+                "commands on stopped nodes and {shared} are not supported",
+            ),
             (has_image, "`image` is not supported"),
             (file.client.has("commands"), "test commands are not supported"),
             (
@@ -111,7 +115,8 @@ impl SystemConfig {
         let launcher = Box::new(NodeLauncher { config: self.clone(), bases });
         let nodes = (0..labels.len()).map(|me| launcher.launch(me, &NodeSettings::new()));
         let nodes = nodes.collect::<Result<Vec<_>, _>>()?;
-        let start_order = topology.start_order();
+        let (mut start_order, spares) = (topology.start_order(), file.spare_members(&topology));
+        start_order.iter_mut().for_each(|group| group.retain(|it| !spares.contains(it)));
         if let Some(lines) = lines {
             return Ok(Launches {
                 nodes,
@@ -198,8 +203,11 @@ impl Launcher for NodeLauncher {
         let (config, count) = (self.config.of_node(settings), self.bases.len() as u8);
         let (file, topology) = (&config.description, config.description.topology(count));
         let (labels, addresses) = (topology.labels(), server_addresses(count));
-        let (node, seat) =
-            (&topology.nodes()[me], Seat { labels: &labels, ..Seat::new(me, &addresses) });
+        let non_members = &file.non_members_at_start(&topology, settings);
+        let (node, seat) = (
+            &topology.nodes()[me],
+            Seat { labels: &labels, non_members, ..Seat::new(me, &addresses) },
+        );
         let roles = file
             .roles_on(node)
             .map(|(_, role)| (file.start_of(role, settings), role.user.as_deref()));

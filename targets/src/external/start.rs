@@ -55,7 +55,8 @@ pub(super) fn become_node(
         let data = data_folder(node)?;
         let topology = description.topology(node.nodes.len() as u8);
         let (me, labels) = (usize::from(node.me.0), topology.labels());
-        let seat = Seat { data: &data, labels: &labels, ..Seat::new(me, &node.nodes) };
+        let non_members = &description.non_members_at_start(&topology, settings);
+        let seat = Seat { data: &data, labels: &labels, non_members, ..Seat::new(me, &node.nodes) };
         write_files(files, seat)?;
         let own = &topology.nodes()[me];
         let (mut commands, mut asked) = (Vec::new(), Vec::new());

@@ -72,6 +72,9 @@ pub struct Step {
     pub on: Option<String>,
     /// How long it may take.
     pub timeout: Option<Timeout>,
+    /// Whether its node is stopped.
+    #[serde(skip)]
+    pub(super) is_offline: bool,
 }
 
 /// How the leader is found. One of `run`, `request`, `log` and `client` is set.
@@ -98,7 +101,7 @@ impl LeaderProbe {
     pub(super) fn step(&self) -> Option<Step> {
         let Self { run, request, contains, on, .. } = self.clone();
         let timeout = Some(Timeout(Duration::from_secs(2)));
-        let step = Step { run, request, contains, equals: None, on, timeout };
+        let step = Step { run, request, contains, on, timeout, ..Step::default() };
         (step.run.is_some() || step.request.is_some()).then_some(step)
     }
 }
@@ -108,8 +111,17 @@ impl LeaderProbe {
 #[serde(deny_unknown_fields)]
 #[non_exhaustive]
 pub struct FaultCommand {
-    /// What injects it.
+    /// What injects it. A procedure has none.
+    #[serde(default)]
     pub run: Command,
+    /// The steps of a procedure.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub steps: Option<String>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) when: Option<NodeCondition>,
+    /// Whether `run` is repeated until it succeeds.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub retry: bool,
     /// What undoes it, on the same node.
     pub undo: Option<Command>,
     /// Whether the system may need an operator after it, so that recovery is not checked.
@@ -119,6 +131,27 @@ pub struct FaultCommand {
     pub on: Option<String>,
     /// How long each command may take.
     pub timeout: Option<Timeout>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub(super) enum NodeCondition {
+    Running,
+    Stopped,
+}
+
+impl FaultCommand {
+    /// Whether it runs on a stopped node.
+    #[doc(hidden)]
+    pub fn is_offline(&self) -> bool {
+        self.when == Some(NodeCondition::Stopped)
+    }
+
+    #[doc(hidden)]
+    pub fn uses_shared_directory(&self) -> bool {
+        let mut words = self.undo.iter().chain([&self.run]).flat_map(Command::words).flatten();
+        words.any(|word| word.replace("{{", "").contains("{shared}"))
+    }
 }
 
 /// A duration as users write it: `30s`.

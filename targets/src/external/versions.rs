@@ -26,6 +26,7 @@ impl Operator {
         new_client: &dyn Fn() -> Result<AnyClient, String>,
         interrupted: &dyn Fn() -> bool,
     ) -> Option<Result<String, String>> {
+        (!self.outsiders().contains(&node)).then_some(())?;
         let mut steps = self.config.description.cluster.version.iter();
         let answer = match steps.find(|it| self.topology.select(it.on.as_deref()).contains(&node)) {
             Some(step) => {

@@ -182,6 +182,9 @@ impl Types {
         let Self { text, command, .. } = self;
         table(&[
             ("run", command, "The command that injects the fault"),
+            ("steps", text, "The steps of a procedure, in place of a command"),
+            ("when", &json!({ "enum": ["running", "stopped"] }), "The state of its node"),
+            ("retry", &self.switch, "Whether the command is repeated until it succeeds"),
             ("undo", command, "The command that heals the fault"),
             ("destructive", &json!({ "type": "boolean" }), "The system need not recover from it"),
             ("on", text, "The default target of the fault"),
@@ -205,6 +208,8 @@ impl Types {
         table(&[
             ("leave", command, "The command that removes a node"),
             ("join", command, "The command that adds a stopped node"),
+            ("joined", command, "The command that completes a join once the node runs"),
+            ("initial", &self.number, "How many members start; the other nodes are spares"),
             ("list", command, "The command that prints the members"),
             ("start", command, "The start command of a node that has joined"),
             ("environment", &named(text), "Environment variables of a node that has joined"),

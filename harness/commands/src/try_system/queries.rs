@@ -28,7 +28,7 @@ pub(super) fn try_queries(
     start: &StartQuery,
 ) -> Result<(), Failure> {
     if let Some(first) = first_value(case, deployment) {
-        let values = first..first + i64::from(case.client_nodes());
+        let values = first..first + i64::from(case.initial_client_nodes());
         repeat("[effects]", start, &Query::Effects, |results| {
             let (mut listing, output) = (
                 Listing::default(),

@@ -139,7 +139,7 @@ impl<'a> Talk<'a> {
         let runtime = runtime.map_err(|error| Failure::SetUp(error.to_string()))?;
         Ok(Self {
             interface,
-            nodes: request.client_nodes(),
+            nodes: request.initial_client_nodes(),
             is_strict: request.claim == "linearizable",
             uses_ranges: asks.flags().contains(&("workload", checkers_core::ranges::CHECKER)),
             user_operations: UserOperations::of(&request.settings()).ok(),

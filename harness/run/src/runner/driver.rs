@@ -249,6 +249,7 @@ impl<C: Client> Driver<C> {
 
     fn report(&mut self, scheduler: &mut Scheduler, report: &NemesisReport) {
         self.recorder.note(self.clock.now_ns(), &report.note);
+        scheduler.routing.observe(&report.note);
         if report.leader.is_some() {
             scheduler.set_leader(report.leader);
         }

@@ -121,6 +121,8 @@ impl EveryNode {
         let read_back =
             self.read_back.get_or_insert_with(|| ReadBack::new(requirements.model, history));
         let mut queues = vec![VecDeque::new(); requirements.nodes.len()];
+        let outsiders = history.model().outsiders();
+        reads.retain(|(_, node)| !outsiders.contains(&&requirements.nodes[*node]));
         for (key, node) in reads {
             let ops = &mut queues[node];
             // Neighbouring keys may share one read.

@@ -30,6 +30,7 @@ pub(super) struct FinalQueries {
     /// delivered in between is in one of the two.
     pending: Option<Vec<CommandResult>>,
     has_verify: bool,
+    compares_members: bool,
     patience: Duration,
     /// A complete listing must stay the same for so long, since a redelivery may be pending.
     quiet: Duration,
@@ -67,10 +68,12 @@ impl FinalQueries {
         let load = RedeliveryTrigger::Load(checks.converge_within.min(case.spec.time));
         let restart = case.has_replaceable_workers().then_some(RedeliveryTrigger::RestartWorkers);
         let may_trigger = first.is_fresh_cluster && !history.model().faults.is_empty();
+        let compares_members = crate::verdict::recovery::compares_member_lists(case, history);
         Self {
             first,
             effects: effects.map(|it| (Submissions::of(history), it)),
-            has_verify: !file.cluster.verify.is_empty(),
+            has_verify: !file.cluster.verify.is_empty() || compares_members,
+            compares_members,
             triggers: [load].into_iter().chain(restart).filter(|_| may_trigger).collect(),
             awaits_losses: case.audits_after_violation(),
             patience: checks.converge_within,
@@ -84,6 +87,7 @@ impl FinalQueries {
         let query = match &self.effects {
             Some((_, effects)) if effects.has_pending() && self.pending.is_none() => Query::Pending,
             Some(_) => Query::Effects,
+            None if self.compares_members => self.has_verify.then_some(Query::FinalInvariants)?,
             None => self.has_verify.then_some(VERIFY)?,
         };
         let is_repeated = self.first_ns.is_some() && self.pending.is_none();

@@ -27,6 +27,7 @@ mod every_node;
 mod final_queries;
 mod first_queries;
 pub mod interrupt;
+mod member_routing;
 pub mod nemesis_thread;
 mod outage_watch;
 mod phases;

@@ -12,6 +12,7 @@ use super::service_watch::AUDIT_OVERTIME;
 use checkers::audit::RollCall;
 use checkers_core::crashes;
 use checkers_core::history::History;
+use checkers_core::history::model::adapter::LEFT_CLUSTER;
 use checkers_core::history::notes::{Note, Phase};
 use checkers_core::service::Record;
 use harness_case::TestCase;
@@ -110,6 +111,10 @@ impl<D: PhaseDriver> Run<'_, D> {
         let baseline = self.call_roll(RollCaller::baseline(self.case, self.driver.now_ns())).await;
         self.driver.end_baseline();
         self.record(baseline);
+        for spare in self.case.spare_members() {
+            let (node, now_ns) = (spare.to_string(), self.driver.now_ns());
+            self.recorder().note(now_ns, &Note::Reached { node, place: LEFT_CLUSTER.to_owned() });
+        }
         self.record(self.case.supervised(&Default::default()));
     }
 

@@ -14,7 +14,6 @@ use harness_case::TestCase;
 use std::time::Duration;
 use targets::external::greeting::look;
 use targets::external::is_missing_key;
-use targets_core::links::NodeId;
 use targets_systems::catalogue::Interface;
 
 const PAUSE_NS: u64 = 100_000_000;
@@ -80,10 +79,7 @@ impl<'a> RollCaller<'a> {
             return None;
         }
         Some(Self {
-            expected: Some((
-                RollCall::baseline(history)?,
-                recovery::stopped_by_damage(case, history),
-            )),
+            expected: Some((RollCall::baseline(history)?, recovery::excused_nodes(case, history))),
             patience: recovery::expectation(case, history)
                 .map_or(checks.converge_within, |it| it.deadline),
             result: RollCall { is_final: true, ..RollCall::default() },
@@ -105,7 +101,7 @@ impl<'a> RollCaller<'a> {
         }
         let start_ns = now_ns + PAUSE_NS * u64::from(self.sweeps.min(10));
         (self.sweeps, self.result.waited_ns) = (self.sweeps + 1, start_ns - self.began_ns);
-        let nodes = (0..self.case.client_nodes()).map(NodeId).collect();
+        let nodes = scheduler.routing.members().collect();
         // No final read shows a stale node that no watcher uses, so the checker gets these.
         let is_judged = self.result.is_final && self.case.workload.uses_revisions();
         let get = is_judged.then_some(Op { f: "get", key: Some(0), value: Datum::Nil });
@@ -115,7 +111,13 @@ impl<'a> RollCaller<'a> {
     }
 
     /// The result, unless the run was stopped first.
-    pub(super) fn finish(self) -> Option<RollCall> {
+    pub(super) fn finish(mut self) -> Option<RollCall> {
+        let RollCall { is_final, serving, errors, .. } = &mut self.result;
+        // If every member serves, a spare node has to serve too once it has joined.
+        if !*is_final && errors.is_empty() && serving.len() > 1 {
+            serving
+                .extend(self.case.node_names().into_iter().take(self.case.client_nodes().into()));
+        }
         self.is_complete.then_some(self.result)
     }
 
@@ -124,7 +126,9 @@ impl<'a> RollCaller<'a> {
         let earlier = std::mem::take(&mut result.serving);
         result.errors.clear();
         let accepts_refusals = self.probe.is_none() && recovery::accepts_refusals(self.case);
-        for (node, outcome) in self.case.node_names().into_iter().zip(sweep.outcomes) {
+        let names = self.case.node_names();
+        for (node, outcome) in sweep.nodes.iter().zip(sweep.outcomes) {
+            let node = names[usize::from(node.0)].clone();
             let error = match outcome {
                 Outcome::Ok(_) => None,
                 Outcome::Fail(why) if accepts_refusals || is_missing_key(&why) => None,

@@ -21,6 +21,7 @@
 #[doc(no_inline)]
 pub use self::NextStep as Step;
 
+use super::member_routing::MemberRouting;
 use super::round::{Round, RoundStep};
 use super::script::{Cue, Script};
 use checkers_core::history::{Op, Outcome, Process};
@@ -152,6 +153,7 @@ pub struct Scheduler {
     pub(super) sweep: Option<Sweep>,
     rotation: Option<FinalRotation>,
     first_turns: FirstTurns,
+    pub(super) routing: MemberRouting,
     threads: Vec<ThreadId>,
     free: Vec<ThreadId>,
     /// By thread: the number of the process that it acts under.
@@ -174,12 +176,13 @@ impl Scheduler {
             return Ok(Self {
                 rotation,
                 first_turns,
+                routing: MemberRouting::of(case),
                 ..Self::new(case.phases()?, case.choice()?, clients)
             });
         };
         let script = Script::new(operations, case.workload.functions, clients, nodes);
         let script = script.map_err(|error| Failure::Usage(error.to_string()))?;
-        Ok(Self::scripted(script, clients))
+        Ok(Self { routing: MemberRouting::of(case), ..Self::scripted(script, clients) })
     }
 
     /// Every thread idle, at the start of the main phase of a workload.
@@ -201,6 +204,7 @@ impl Scheduler {
             sweep: None,
             rotation: None,
             first_turns: FirstTurns::default(),
+            routing: MemberRouting::default(),
             free: threads.clone(),
             threads,
             processes,
@@ -399,11 +403,13 @@ impl Scheduler {
         let node = self.rotation.as_mut().and_then(|it| it.node_for(&op)).unwrap_or(node);
         let node = self.first_turns.node_for(&op).unwrap_or(node);
         let node = self.sweep.as_mut().and_then(|it| it.node_for(&op)).unwrap_or(node);
+        let node = self.routing.route(thread, node);
         NextStep::Invoke { thread, process: self.process(thread), node, op }
     }
 
     fn invoke(&mut self, thread: ThreadId, node: NodeId, op: Op) -> NextStep {
         self.take(thread);
+        let node = self.routing.route(thread, node);
         NextStep::Invoke { thread, process: self.process(thread), node, op }
     }
 
@@ -412,6 +418,9 @@ impl Scheduler {
             panic!("thread {thread} was chosen, which is not free")
         };
         self.free.remove(place);
+        if self.routing.begins_session(thread) {
+            self.processes[thread as usize] += self.threads.len() as u32;
+        }
     }
 
     fn process(&self, thread: ThreadId) -> Process {

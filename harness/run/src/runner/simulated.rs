@@ -561,6 +561,7 @@ impl Stage<'_> {
                 self.healed &= fault.step != FaultStep::HealFailed;
             }
             self.recorder.note(now_ns, &note);
+            self.scheduler.routing.observe(&note);
             if leader.is_some() {
                 self.scheduler.set_leader(leader);
             }

@@ -83,7 +83,7 @@ fn unverified_removals(case: &TestCase) -> Option<String> {
     let mut faults = scenarios.iter().flat_map(nemesis::scenario::Scenario::faults);
     let removes = faults.any(|it| it.1.feature == Some(nemesis::registry::Feature::Membership));
     (removes && membership.list.is_none())
-        .then(|| "removals of members are unverified: add `list` to [membership]".to_owned())
+        .then(|| "changes of members are unverified: add `list` to [membership]".to_owned())
 }
 
 /// A protocol whose default fault is a partition has no default fault on one node.

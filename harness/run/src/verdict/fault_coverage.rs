@@ -249,6 +249,12 @@ impl FaultCoverage {
     /// Adds the rules for branches, for retries and for `tribunal exec`.
     pub(crate) fn for_case(mut self, case: &TestCase, history: &History) -> Self {
         self.reasons.retain(|it| it.0 != Reason::OutOfTime || !case.drops_faults());
+        // A node that has left and cannot join has had its effect, but recovery was not checked.
+        if let Some(why) =
+            super::recovery::abandoned_removal(history).filter(|_| self.reasons.is_empty())
+        {
+            self.reasons.push((Reason::CommandFailed, harmless_sentence(why)));
+        }
         if !case.retry_limits().is_empty() && !Attempt::has_retry(history) {
             let text = "no request was retried, so `retry` was not tested (use faults that lose \
                 replies, such as lost-replies)";

@@ -159,7 +159,7 @@ fn step(
         Vec::from_iter(nodes.filter(|it| is_meant(&it.1.name)).map(|it| it.0))
     };
     let mut does =
-        planned.map(|it| it.does.clone()).or_else(|| Fault::deserialize(&request.does).ok());
+        Fault::deserialize(&request.does).ok().or_else(|| planned.map(|it| it.does.clone()));
     let mut hits_most = false;
     if let Some(Fault::Kill { on } | Fault::Pause { on } | Fault::Power { on, .. }) = &mut does
         && let Victims::Nodes(nodes) = on

@@ -1,5 +1,6 @@
 //! Which runs have to serve again after their faults, and how soon. Pure.
 
+use checkers::audit::RollCall;
 use checkers::recovery::{CHECKER, Expectation};
 use checkers_core::history::History;
 use checkers_core::history::fault_action::FaultKind;
@@ -43,7 +44,10 @@ pub(crate) fn probed_expectation(case: &TestCase, history: &History) -> Option<E
 
 /// Judges whether a majority served, if the system claims that.
 pub(crate) fn judge_majority(case: &TestCase, history: &History) -> Option<Judgement> {
-    let expected = case.claims_majority().then(|| expectation_after_faults(case, history))??;
+    let mut expected =
+        case.claims_majority().then(|| expectation_after_faults(case, history))??;
+    // This check follows the members itself.
+    expected.nodes = case.client_nodes().into();
     let nodes = case.node_names();
     let name = |node: &NodeId| nodes[usize::from(node.0)].clone();
     let members = Vec::from_iter(case.roster().candidates.iter().map(name));
@@ -58,6 +62,7 @@ pub(crate) fn expectation_after_faults(case: &TestCase, history: &History) -> Op
         return None;
     }
     let (checks, mut expected) = (case.checks(), expectation_of_service(case));
+    expected.nodes = final_servers(case, history).len();
     expected.may_have_lost_setup = !checks.enforces("durability")
         && checks.recover_within.is_none()
         && case.description().is_some_and(|config| config.description.has_setup())
@@ -80,6 +85,41 @@ pub(crate) fn expectation_of_service(case: &TestCase) -> Expectation {
 pub(crate) fn accepts_refusals(case: &TestCase) -> bool {
     matches!(case.workload.interface, Interface::Lock | Interface::Commands)
         && !workloads::submissions::are_used_by(case.workload)
+}
+
+/// The nodes that clients ask at the end of this history, with their names.
+pub(crate) fn final_servers(case: &TestCase, history: &History) -> Vec<(NodeId, String)> {
+    let (all, outsiders) = ((0..case.client_nodes()).map(NodeId), history.model().outsiders());
+    all.zip(case.node_names()).filter(|(_, name)| !outsiders.contains(&name)).collect()
+}
+
+/// The nodes that need not answer then.
+pub(crate) fn excused_nodes(case: &TestCase, history: &History) -> Vec<String> {
+    let mut outsiders = Vec::from_iter(history.model().outsiders().into_iter().cloned());
+    // A node that was never expected to serve cannot stand in for one that was.
+    outsiders.retain(|node| RollCall::baseline(history).is_none_or(|it| it.serving.contains(node)));
+    [stopped_by_damage(case, history), outsiders].concat()
+}
+
+/// Whether the members have changed, so that their lists have to agree at the end.
+pub(crate) fn compares_member_lists(case: &TestCase, history: &History) -> bool {
+    let membership = case.system.configuration.and_then(|it| it.description.membership.as_ref());
+    let mut faults =
+        history.model().observed_faults().filter_map(|it| nemesis::registry::find(&it.name));
+    membership.is_some_and(|it| it.list.is_some())
+        && faults.any(|it| it.feature == Some(Feature::Membership))
+}
+
+/// The first procedure that did not get to its end. Nobody knows what state it has left.
+pub(crate) fn interrupted_procedure<'a>(
+    case: &TestCase,
+    history: &'a History,
+) -> Option<&'a FaultSpan> {
+    let faults = &case.system.configuration?.description.faults;
+    history.model().faults.iter().find(|fault| {
+        fault.effect == Effect::Indeterminate
+            && faults.get(&fault.name).is_some_and(|it| it.steps.is_some() || it.is_offline())
+    })
 }
 
 /// The nodes that exited after their files were damaged, and have answered nothing since.
@@ -108,12 +148,17 @@ pub(crate) fn destructive_fault<'a>(
         let command = case.system.configuration.and_then(|it| it.description.faults.get(name));
         command.is_some_and(|it| it.destructive)
     };
-    history.model().faults.iter().find(|fault| {
-        fault.applied.is_some()
-            && (nemesis::registry::find(&fault.name).is_some_and(|it| it.may_need_repair)
-                || is_declared(&fault.name))
-            || is_abandoned_removal(fault)
-    })
+    history
+        .model()
+        .faults
+        .iter()
+        .find(|fault| {
+            fault.applied.is_some()
+                && (nemesis::registry::find(&fault.name).is_some_and(|it| it.may_need_repair)
+                    || is_declared(&fault.name))
+                || is_abandoned_removal(fault)
+        })
+        .or_else(|| interrupted_procedure(case, history))
 }
 
 /// Whether `leave` or `join` was given up, so that nobody knows who is a member.

@@ -1,6 +1,6 @@
 //! What the checks of the final state and of crashes need to know about a run.
 
-use crate::verdict::recovery::stopped_by_damage;
+use crate::verdict::recovery::excused_nodes;
 use checkers::final_state::{DataModel, Requirements, WriteOrder};
 use checkers_core::crashes::DiskFault;
 use checkers_core::history::History;
@@ -53,7 +53,7 @@ pub(crate) fn requirements_after(
 ) -> Option<Requirements> {
     let mut requirements = requirements(case, plan, checks)?;
     let recovery = crate::verdict::recovery::expectation(case, history).filter(|it| it.is_binding);
-    requirements.excused_nodes = stopped_by_damage(case, history);
+    requirements.excused_nodes = excused_nodes(case, history);
     requirements.rejoin_ms = recovery.map_or(0, |expected| expected.deadline.as_millis() as u64);
     Some(requirements)
 }

@@ -24,8 +24,9 @@ pub(crate) struct FaultAdmission<'a> {
     /// Whether a node is away, of a cluster that need not survive the loss of two.
     is_at_quorum_limit: bool,
     pub(crate) settings: ClusterSettings,
-    /// Whether a member may be outside the cluster.
-    is_changing_members: bool,
+    /// Whether a change of members or a procedure may be under way. An operator does one at a time.
+    is_in_maintenance: bool,
+    has_migrated: bool,
     /// The only node that may lose data.
     damaged: Option<Target>,
 }
@@ -84,7 +85,8 @@ impl<'a> FaultAdmission<'a> {
             active_classes: BTreeSet::new(),
             is_at_quorum_limit: false,
             settings: ClusterSettings::new(roster),
-            is_changing_members: false,
+            is_in_maintenance: false,
+            has_migrated: false,
             damaged: None,
         }
     }
@@ -92,7 +94,7 @@ impl<'a> FaultAdmission<'a> {
     /// Says whether a node has to catch up before the next fault.
     pub(crate) fn heal(&mut self) -> bool {
         self.active_classes.clear();
-        self.is_changing_members = false;
+        self.is_in_maintenance = false;
         std::mem::take(&mut self.is_at_quorum_limit)
     }
 
@@ -109,18 +111,14 @@ impl<'a> FaultAdmission<'a> {
         // A case may have fewer nodes than the calibration had.
         let min_nodes =
             action.fault_type().filter(|_| action.as_verb().is_none()).map_or(0, |it| it.min_nodes);
-        require(usize::from(min_nodes) <= roster.victims().len())?;
+        let outsiders = self.settings.outsiders().len();
+        require(usize::from(min_nodes) + outsiders <= roster.victims().len())?;
         let is_upgrade = action.uses(Feature::Upgrade);
-        // Later changes can keep to the path only if the nodes of this one are known.
-        let settings = match (action.setting_argument(), step) {
-            (None, _) => None,
-            (Some(argument), StepKind::Inject { target: Target::Nodes(nodes), .. }) => {
-                Some(self.settings.after(nodes, argument).map_err(|_| Refusal::NotAllowed)?)
-            }
-            _ => return Err(Refusal::NotAllowed),
-        };
-        let changes_members = action.uses(Feature::Membership);
-        require(!(changes_members && self.settings.has_last_old_node()))?;
+        let settings = self.settings_after(step, action, target).ok_or(Refusal::NotAllowed)?;
+        let is_migration = roster.is_migration(action.name());
+        require(!(self.has_migrated && (is_upgrade || is_migration)))?;
+        let is_procedure = roster.procedures.contains_key(action.name());
+        let is_maintenance = is_procedure || action.uses(Feature::Membership);
         if destroys_data(action) {
             let is_named = matches!(target, Target::Nodes(nodes) if nodes.len() == 1);
             require(is_named && self.damaged.as_ref().is_none_or(|it| it == target))?;
@@ -131,10 +129,10 @@ impl<'a> FaultAdmission<'a> {
             || action.is(|it| {
                 it.is_script || it.needs != [Need::Links] && registry::verb(class).is_none()
             });
+        let like = if is_procedure { Verb::KILL.word } else { action.name() };
         // Nodes that others use get one fault at a time.
         let is_limited = profile.is_exclusive
-            || roster.victims().len() > 1
-                && profile.allows_on_majority(action.name()) == Some(false);
+            || roster.victims().len() > 1 && profile.allows_on_majority(like) == Some(false);
         let at_event = step.event_step();
         if let Some(step) = at_event.filter(|it| it.is_in_background) {
             // It could fire during any other fault, unless it hits the one node that is away.
@@ -155,20 +153,42 @@ impl<'a> FaultAdmission<'a> {
                     && (!adds_up || is_interception || action.is(FaultType::is_shutdown)),
         )?;
         if is_limited && self.is_at_quorum_limit
-            || is_upgrade && self.is_changing_members
+            || (is_upgrade || is_maintenance) && self.is_in_maintenance
             || adds_up && !self.active_classes.insert(class.to_owned())
         {
             return Err(Refusal::UntilHealed);
         }
         self.is_at_quorum_limit |= is_limited;
-        self.is_changing_members |= changes_members;
-        if let Some(settings) = settings {
-            self.settings = settings;
-        }
+        self.is_in_maintenance |= is_maintenance;
+        self.has_migrated |= is_migration;
+        self.settings = settings;
         if destroys_data(action) {
             self.damaged = Some(target.clone());
         }
         Ok(())
+    }
+
+    /// Nothing if the versions or the members rule this step out.
+    fn settings_after(
+        &self,
+        step: &StepKind,
+        action: &Action,
+        target: &Target,
+    ) -> Option<ClusterSettings> {
+        let settings = &self.settings;
+        let named = if let Target::Nodes(nodes) = target { Some(nodes) } else { None };
+        // Later changes can keep to the rules only if the nodes of this one are known.
+        let known = named.filter(|_| step.event_step().is_none());
+        if let Some(argument) = action.setting_argument() {
+            return settings.after(known?, argument).ok();
+        } else if let Some(joins) = action.joins() {
+            return settings.after_moving(known?, joins).ok();
+        }
+        let is_outside = named
+            .is_some_and(|it| matches!(it[..], [node] if settings.outsiders().contains(&node)));
+        let needs_all = action.uses(Feature::Membership)
+            && (settings.has_last_old_node() || !settings.may_lose_member());
+        (!is_outside && !needs_all).then(|| settings.clone())
     }
 
     /// Whether the leader is known if the step needs it, and spared if its fault is excluded.

@@ -85,7 +85,7 @@ impl Profile {
         has_leader: bool,
     ) -> Result<Self, Failure> {
         let roster = case.roster();
-        let victims = roster.victims().len();
+        let victims = roster.without_spare_members().victims().len();
         let selection = roster.select_faults(asked).map_err(|it| Failure::Usage(it.to_string()))?;
         let fits = |fault: &FaultType| {
             usize::from(fault.min_nodes) <= victims
@@ -94,6 +94,7 @@ impl Profile {
                 && (fault.feature != Some(Feature::Upgrade) || !roster.upgradable.is_empty())
                 && (fault.feature != Some(Feature::Membership)
                     || roster.members.len() >= fault.min_nodes.into())
+                && (!fault.resizes_cluster() || roster.spare_members.is_some())
                 && !selection.excludes(fault.name)
         };
         let system = match (seen.is_existing_service, roster.is_users_system) {
@@ -119,7 +120,9 @@ impl Profile {
             let is_command = !is_default && roster.commands.contains_key(name);
             let is_meant = |it: &FaultType| {
                 !is_command && it.belongs_to(name)
-                    || is_default && (it.hunted >= system || is_claimed(it))
+                    || is_default
+                        && (it.hunted >= system || is_claimed(it))
+                        && !roster.needs_procedure(it.name)
             };
             let (mut names, mut why) = (
                 Vec::new(),
@@ -140,8 +143,9 @@ impl Profile {
                 }
             }
             if is_default && !seen.is_existing_service {
+                let commands = roster.commands.keys().map(String::as_str);
                 names.extend(
-                    roster.commands.keys().map(String::as_str).filter(|it| !selection.excludes(it)),
+                    commands.filter(|it| !selection.excludes(it) && !roster.needs_procedure(it)),
                 );
             }
             if names.is_empty() && !case.spec.allow_missing_faults {

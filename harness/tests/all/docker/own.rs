@@ -109,3 +109,15 @@ fn a_server_in_another_language_is_on_trial_in_containers() {
     assert_eq!(first.0, 0, "{}", first.1);
     assert_eq!(again.0, 0, "{}", again.1);
 }
+
+#[test]
+fn containers_join_leave_and_run_commands_while_stopped() {
+    if !require_docker() || !require_python() {
+        return;
+    }
+    let (image, folder) = (Image::make("members"), tempfile::tempdir().expect("a folder"));
+    let keys = format!("image = '{}'", image.name);
+    let run = crate::slow::membership::describe_maintenance(folder.path(), &image.python, &keys);
+    let (code, text) = tribunal(folder.path(), &[run, words("--on docker --events")].concat());
+    assert_eq!(code, 0, "{text}");
+}

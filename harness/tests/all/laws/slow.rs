@@ -150,7 +150,10 @@ fn describe_workers(client: &str, mode: &str) -> Option<TempDir> {
 fn every_other_fault_takes_effect_and_leaves_a_correct_program_valid() {
     // These need Kubernetes and native code, whose own tests have controls.
     for fault in faults_of_programs().filter(|it| !["delete", "slow-code"].contains(&it.name)) {
-        let client = format!("{REGISTERS}\n[membership]\nleave = 'true'\njoin = 'true'");
+        let mut client = format!("{REGISTERS}\n[membership]\nleave = 'true'\njoin = 'true'");
+        if fault.resizes_cluster() {
+            client += if fault.name == "add-member" { "\ninitial = 2" } else { "\ninitial = 3" };
+        }
         let Some(store) = describe_role(&client) else { return };
         edit(
             &store,
@@ -165,6 +168,24 @@ fn every_other_fault_takes_effect_and_leaves_a_correct_program_valid() {
         };
         let steps = format!("wait 4s; {} on {node}; wait 3s; heal; wait 4s", fault.name);
         expect(&store, &steps, (0, "1 requested, 1 observed, 1 healed"));
+    }
+}
+
+#[test]
+fn the_checks_follow_the_members() {
+    let client = format!(
+        "{REGISTERS}\n[checks]\nmajority = true\n[membership]\nleave = 'true'\njoin = 'true'\ninitial = 3"
+    );
+    for (bug, steps, result) in [
+        ("none", "decommission n2; kill n3; audit quorum; audit restart", (0, "majority valid")),
+        // Two of five are a minority, and two of four are not.
+        ("none", "add-member n5; pause n1 n2; wait 9s; heal", (1, "only lacked n1, n2")),
+        ("none", "pause n1 n2; wait 9s; heal; wait 9s", (0, "majority skipped")),
+        ("zombie", "kill n4 for 100ms; wait 2s", (1, "n4 answered no read")),
+    ] {
+        let Some(store) = describe(&client, bug) else { return };
+        edit(&store, "start = '", "nodes = 5\nstart = '");
+        expect(&store, &format!("wait 1s; add-member n4; {steps}; wait 1s"), result);
     }
 }
 

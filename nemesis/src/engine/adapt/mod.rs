@@ -10,7 +10,7 @@
 mod pace;
 mod target;
 
-use super::timetable::begin_planned;
+use super::timetable::{begin_planned, is_replaceable};
 use super::{Engine, Happened, Step};
 use crate::catalogue::{self, Class, Entry};
 use crate::cluster::{Cluster, Skip, Speed, Stage};
@@ -119,7 +119,7 @@ impl Schedule {
         }
         *self.misses.entry(kind).or_default() += 1;
         let comes_again = self.queue.iter().any(|it| self.kind(it.entry) == kind);
-        if self.is_outstanding(entry) && !comes_again && target::is_replaceable(entry) {
+        if self.is_outstanding(entry) && !comes_again && is_replaceable(entry) {
             let (start_ms, length_ms) = (now_ms + RETRY_AFTER_MS, fault.length_ms());
             (fault.planned.start_ms, fault.planned.stop_ms) = (start_ms, start_ms + length_ms);
             self.queue.insert(0, Queued { is_retry: true, obstacle: None, ..fault });
@@ -186,6 +186,9 @@ impl Schedule {
 
     /// Begins at most one fault: the environment may block, which makes this poll's time stale.
     pub(super) fn start_queued(&mut self, cluster: &mut Cluster) {
+        if cluster.awaits_calm() {
+            return;
+        }
         for position in self.due_faults(cluster) {
             if self.try_to_begin(cluster, position) {
                 break;

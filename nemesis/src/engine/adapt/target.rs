@@ -1,8 +1,9 @@
 //! Whether a random fault can take effect now, and what can take its place.
 
 use super::Schedule;
-use crate::catalogue::{Class, Entry};
+use crate::catalogue::Entry;
 use crate::cluster::Cluster;
+use crate::engine::timetable::is_replaceable;
 use crate::fault::Fault;
 use crate::mechanisms::catalogued::{ELECTION_PATIENCE_MS, would_not_be_felt, would_stop};
 use targets_core::environment::Reason;
@@ -52,11 +53,6 @@ impl Obstacle {
         };
         Patience { before_replacing_ms, before_giving_up_ms }
     }
-}
-
-/// A node may stop under a disk fault, which the checks of a run learn from the plan.
-pub(super) fn is_replaceable(entry: &Entry) -> bool {
-    !matches!(entry.class, Class::Disk | Class::Wipe)
 }
 
 impl Schedule {

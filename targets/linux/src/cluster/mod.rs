@@ -395,6 +395,12 @@ impl RealCluster {
         self.book.clone()
     }
 
+    /// Prepares a node that does not start with the others.
+    #[doc(hidden)]
+    pub fn set_up_spare(&mut self, node: NodeId) -> Result<(), EnvironmentError> {
+        self.node(node)?.set_up()
+    }
+
     /// The network in which clients have to be, so that their links can be cut too.
     pub fn clients_network(&self) -> ClientsNetwork {
         ClientsNetwork(self.network.clients_namespace(), self.names.clone())
@@ -586,6 +592,10 @@ impl Environment for RealCluster {
         self.notice_deaths();
         self.stopping.get(&node)?.as_ref()?;
         self.stopping.remove(&node)?
+    }
+
+    fn release_files(&mut self, node: NodeId) -> Result<(), EnvironmentError> {
+        self.node(node)?.release_files()
     }
 
     fn change_setting(

@@ -124,6 +124,16 @@ pub trait Place: std::fmt::Debug + Send {
         None
     }
 
+    /// Lets a node that has never run take settings, commands and faults of its links.
+    fn set_up(&mut self) -> Result<(), EnvironmentError> {
+        Ok(())
+    }
+
+    /// See [`targets_core::environment::Environment::release_files`].
+    fn release_files(&mut self) -> Result<(), EnvironmentError> {
+        self.sync_real_disk()
+    }
+
     /// Takes away everything that the node has written into folders of its own. Its configuration
     /// and its logs stay.
     fn wipe(&mut self) -> Result<(), EnvironmentError>;
@@ -504,9 +514,14 @@ impl Place for Node {
         if self.pid().is_some() {
             return Err(self.failed("wipe the disk of", "it is running"));
         }
+        empty(&self.folder).map_err(|error| self.failed("wipe the disk of", &error.to_string()))?;
+        self.release_files()
+    }
+
+    fn release_files(&mut self) -> Result<(), EnvironmentError> {
         let forget = |disk: &mut NodeDisk| disk.forget().and_then(|()| disk.unmount(&self.nursery));
-        let emptied = empty(&self.folder).and_then(|()| self.disk.as_mut().map_or(Ok(()), forget));
-        emptied.map_err(|error| self.failed("wipe the disk of", &error.to_string()))
+        let released = self.disk.as_mut().map_or(Ok(()), forget);
+        released.map_err(|error| self.failed("unmount the disk of", &error.to_string()))
     }
 
     fn pause(&mut self) -> Result<ProcessSeen, EnvironmentError> {

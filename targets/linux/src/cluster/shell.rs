@@ -19,6 +19,9 @@ use targets_core::inspection::OUTPUT_BYTES_MAX;
 
 const POLL_EVERY: Duration = Duration::from_millis(5);
 
+/// The name of `{shared}`, beside the directories of the nodes. No node has a dot in its name.
+pub const SHARED_DIRECTORY: &str = ".shared";
+
 #[derive(Clone, Debug)]
 pub struct NodeCommand {
     pub words: Vec<String>,
@@ -69,6 +72,35 @@ pub trait NodeShell: std::fmt::Debug + Send + Sync {
 
     /// What `{data}` stands for there.
     fn data_directory(&self) -> String;
+
+    /// As [`Self::run`], for a node that is stopped.
+    fn run_offline(
+        &self,
+        command: &NodeCommand,
+        cancelled: &dyn Fn() -> bool,
+    ) -> (Result<(), String>, String) {
+        self.run(command, cancelled)
+    }
+
+    /// What `{shared}` stands for there.
+    fn shared_directory(&self) -> String {
+        let data = PathBuf::from(self.data_directory());
+        data.parent()
+            .unwrap_or(&data)
+            .with_file_name(SHARED_DIRECTORY)
+            .to_string_lossy()
+            .into_owned()
+    }
+
+    /// Replaces that directory with an archive, if the node has only a copy of it.
+    fn import_shared(&self, _archive: &str) -> Result<(), String> {
+        Ok(())
+    }
+
+    /// The archive of such a copy.
+    fn export_shared(&self) -> Result<String, String> {
+        Ok(String::new())
+    }
 
     /// Where the nodes are as seen from there, if clients reach them at other addresses.
     fn addresses(&self) -> Option<Vec<std::net::SocketAddr>> {

@@ -351,6 +351,11 @@ impl Place for Container {
         emptied.map_err(|error| self.failed(what, &error))
     }
 
+    fn release_files(&mut self) -> Result<(), EnvironmentError> {
+        let released = self.disks.iter_mut().try_for_each(|(_, disk)| disk.forget());
+        released.map_err(|error| self.failed("release the disk of", &error))
+    }
+
     fn add_disk(&mut self) -> Result<(), EnvironmentError> {
         let what = "create a disk for";
         let directories = match &self.origin {

@@ -26,12 +26,16 @@ pub(super) struct Output {
     has_terminal: bool,
 }
 
+pub(super) fn attach(engine: &Engine, container: &str) -> Result<Answer, EngineError> {
+    let path = format!("/containers/{container}/attach?stream=1&stdout=1&stderr=1");
+    engine.send(WHAT, "POST", &path, "text/plain", &[])
+}
+
 impl Output {
     /// Receives what the container prints from now on, whatever its logging driver is.
     pub(super) fn attach(engine: &Engine, container: &str) -> Result<Self, EngineError> {
         let has_terminal = engine.inspect(container)?["Config"]["Tty"] == true;
-        let path = format!("/containers/{container}/attach?stream=1&stdout=1&stderr=1");
-        let coming = engine.send(WHAT, "POST", &path, "text/plain", &[])?;
+        let coming = attach(engine, container)?;
         Ok(Self { coming, earlier: None, start_up: None, has_terminal })
     }
 

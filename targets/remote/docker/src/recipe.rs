@@ -12,6 +12,7 @@ use targets_core::node_settings::{NodeSettings, SETTINGS_VARIABLE, UPGRADED, set
 use targets_linux::cluster::NodeSpec;
 use targets_linux::cluster::names::NameFile;
 use targets_linux::cluster::process::NODE_FILE;
+use targets_linux::cluster::shell::SHARED_DIRECTORY;
 
 /// Where a node finds its directory.
 pub(super) const FOLDER_INSIDE: &str = "/node";
@@ -58,6 +59,9 @@ impl Recipe {
             .extend(self.arguments.iter().cloned().chain([format!("{FOLDER_INSIDE}/{NODE_FILE}")]));
         let mut mounts = vec![mount(&self.directory, Path::new(FOLDER_INSIDE), false)];
         mounts.extend(self.hosts.iter().map(|it| mount(&it.source, Path::new(it.target), true)));
+        let [shared, inside] = [&self.directory, Path::new(FOLDER_INSIDE)]
+            .map(|it| it.with_file_name(SHARED_DIRECTORY));
+        mounts.extend(shared.is_dir().then(|| mount(&shared, &inside, false)));
         let switches = [(LOSES_POWER, self.has_disk), (DISK_COMES, self.has_disk)];
         let mut environment: Vec<_> =
             switches.iter().filter(|it| it.1).map(|it| format!("{}=1", it.0)).collect();

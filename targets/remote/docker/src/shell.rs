@@ -1,10 +1,12 @@
 //! Commands in a node's container, as `docker exec` runs them.
 
 use super::commands::{Ended, Execution};
-use super::engine::Engine;
+use super::engine::{Engine, EngineError, copy_streams};
+use super::logs::attach;
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use serde_json::json;
+use std::sync::mpsc::Receiver;
 use std::time::Duration;
 use targets_linux::cluster::shell::{NodeCommand, NodeShell, OutputTail};
 
@@ -22,6 +24,33 @@ pub(super) struct ContainerShell {
 }
 
 impl ContainerShell {
+    /// A container for one command, with the image, the mounts and the network of a stopped node.
+    /// It has the run's label, so it cannot outlive the run.
+    fn create_helper(&self, name: &str, command: &NodeCommand) -> Result<String, EngineError> {
+        let node = self.engine.inspect(&self.container)?;
+        let mut spec = json!({ "Entrypoint": command.words, "WorkingDir": command.directory, "HostConfig": node["HostConfig"] });
+        for key in ["Image", "Env", "User", "Labels", "AttachStdout", "AttachStderr"] {
+            spec[key] = node["Config"][key].clone();
+        }
+        let variables =
+            command.environment.iter().map(|(name, value)| format!("{name}={value}").into());
+        super::extend(&mut spec["Env"], variables);
+        self.engine.create(name, &spec)
+    }
+
+    /// Its exit code arrives after its output.
+    fn start_helper(&self, helper: &str, output: OutputTail) -> Result<Receiver<i64>, EngineError> {
+        let (stream, exit) =
+            (attach(&self.engine, helper)?, self.engine.wait_for_next_exit(helper)?);
+        self.engine.act(helper, "start")?;
+        let (sender, ended) = std::sync::mpsc::channel();
+        targets_core::threads::spawn("command", move || {
+            let _ = copy_streams(stream.body, output.clone(), output);
+            sender.send(exit.exit_code())
+        });
+        Ok(ended)
+    }
+
     fn execute(
         &self,
         command: &NodeCommand,
@@ -67,6 +96,27 @@ impl NodeShell for ContainerShell {
     ) -> (Result<(), String>, String) {
         let output = OutputTail::default();
         (self.execute(command, cancelled, output.clone()), output.text())
+    }
+
+    fn run_offline(
+        &self,
+        command: &NodeCommand,
+        cancelled: &dyn Fn() -> bool,
+    ) -> (Result<(), String>, String) {
+        let (output, name) = (OutputTail::default(), format!("{}-command", self.container));
+        let helper = match self.create_helper(&name, command) {
+            Ok(helper) => helper,
+            Err(error) => return (Err(error.to_string()), String::new()),
+        };
+        let ended = self.start_helper(&helper, output.clone()).map_err(|it| it.to_string());
+        let result = ended.and_then(|ended| {
+            command.await_result(cancelled, || match ended.try_recv().ok()? {
+                0 => Some(Ok(())),
+                code => Some(Err(format!("exit code {code}"))),
+            })?
+        });
+        let removed = self.engine.remove(&helper).map_err(|error| error.to_string());
+        (result.and(removed), output.text())
     }
 
     fn data_directory(&self) -> String {

@@ -1,8 +1,9 @@
 //! Mistakes in the roles, steps and placeholders of a system's file.
 
 use super::SystemFile;
+use crate::external::FaultCommand;
 use crate::external::effects::Effects;
-use crate::external::membership::Membership;
+use crate::external::membership::{MemberStep, Membership};
 use crate::external::steps::{LeaderProbe, RequestLine, Step};
 use checkers_core::service::effects::SUBMIT;
 use serde_json::Value;
@@ -71,12 +72,33 @@ impl<'a> Validation<'a> {
         }
         for (name, fault) in faults {
             check_name("[faults]", name)?;
-            [&fault.run]
-                .into_iter()
-                .chain(&fault.undo)
-                .try_for_each(|it| self.check_command(it))?;
+            self.check_fault(fault).map_err(|error| format!("[faults.{name}] {error}"))?;
         }
         Ok(())
+    }
+
+    fn check_fault(&self, fault: &FaultCommand) -> Result<(), ConfigError> {
+        let FaultCommand { run, undo, steps, when, retry, timeout, .. } = fault;
+        let needs_own_nodes =
+            steps.is_some() || fault.is_offline() || fault.uses_shared_directory();
+        let mistake = if steps.is_some() != run.is_missing() {
+            "needs either `run` or `steps`"
+        } else if steps.is_some()
+            && (undo.is_some() || when.is_some() || *retry || timeout.is_some())
+        {
+            "is a procedure: `undo`, `when`, `retry` and `timeout` belong to its commands"
+        } else if fault.is_offline() && undo.is_some() {
+            "runs on a stopped node, so it cannot have an `undo`"
+        } else if needs_own_nodes
+            && (self.file.system.compose.is_some() || self.file.runs_already())
+        {
+            "`steps`, `when` and {shared} are not supported with `compose` or `runs`"
+        } else {
+            let seat = Seat { shared: Some(""), ..self.seat() };
+            let mut commands = steps.is_none().then_some(run).into_iter().chain(undo);
+            return commands.try_for_each(|it| Ok(seat.fill_words(&it.words()?).map(drop)?));
+        };
+        Err(mistake.into())
     }
 
     /// Validates the placeholders of a configuration file.
@@ -228,8 +250,9 @@ impl<'a> Validation<'a> {
             return Err("it is not supported with `compose`, `runs` or `speaks`".into());
         }
         self.check_selector(membership.on.as_deref())?;
-        for is_join in [false, true] {
-            self.check_command(&membership.command(is_join, &self.labels[0].name))?;
+        for step in [MemberStep::Leave, MemberStep::Join, MemberStep::Confirm] {
+            let command = membership.command(step, &self.labels[0].name);
+            command.iter().try_for_each(|it| self.check_command(it))?;
         }
         membership.list.iter().try_for_each(|list| self.check_command(list))?;
         let topology = self.file.topology(system.nodes.max(1));

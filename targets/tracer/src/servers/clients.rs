@@ -114,8 +114,8 @@ impl ServerWorld {
             self.advance(self.now_ns + LOOK_EVERY_NS);
             let dead =
                 self.hosts.iter().enumerate().find_map(|(at, it)| Some((at, it.end.clone()?)));
-            let silent =
-                started.iter().copied().chain(0..nodes).find(|at| !self.hosts[*at].is_ready);
+            let mut order = self.launches.start_order.iter().flatten().map(|it| usize::from(it.0));
+            let silent = order.find(|at| !self.hosts[*at].is_ready);
             let late = silent.filter(|_| self.now_ns > READY_WITHIN_NS);
             if let Some((at, how)) = dead.or(late.map(|at| (at, not_ready.to_owned()))) {
                 let (name, tail) = (self.name_of(at), self.output.log_tail(at));

@@ -39,6 +39,8 @@ pub struct RunModel {
     pub faults: Vec<FaultSpan>,
     pub exits: Vec<ProcessExit>,
     pub leaders: Vec<Leader>,
+    /// Each change of a resizable cluster: the node, and whether it is a member from then on.
+    pub memberships: Vec<(Moment, String, bool)>,
     /// A node for each restart by a supervisor outside the run.
     pub external_restarts: Vec<String>,
     /// The lines that match a log pattern of the user, each with its node.
@@ -63,6 +65,18 @@ impl RunModel {
     /// The phase of the event with this index; nothing before the main phase.
     pub fn phase_at(&self, index: usize) -> Option<Phase> {
         self.phases.iter().rfind(|(at, _)| at.index <= index).map(|(_, phase)| *phase)
+    }
+
+    /// The nodes that are not members at the event with this index.
+    pub fn outsiders_at(&self, index: usize) -> Vec<&String> {
+        let changes = self.memberships.iter().take_while(|it| it.0.index <= index);
+        let latest = BTreeMap::from_iter(changes.map(|(_, node, is_member)| (node, *is_member)));
+        latest.into_iter().filter(|it| !it.1).map(|it| it.0).collect()
+    }
+
+    /// The same at the end of the history.
+    pub fn outsiders(&self) -> Vec<&String> {
+        self.outsiders_at(usize::MAX)
     }
 
     pub fn fault(&self, id: u32) -> Option<&FaultSpan> {

@@ -46,7 +46,7 @@ struct Subject {
 pub(super) struct FunctionProbes {
     subjects: VecDeque<Subject>,
     repeater: Repeater,
-    nodes: Vec<String>,
+    nodes: Vec<(NodeId, String)>,
     deadline: Duration,
     /// The node that is being asked, and the remaining operations of that attempt.
     node: usize,
@@ -105,7 +105,7 @@ impl FunctionProbes {
                 ));
             }
         }
-        let nodes = case.node_names().into_iter().take(expected.nodes).collect();
+        let nodes = crate::verdict::recovery::final_servers(case, history);
         Self {
             subjects,
             repeater,
@@ -158,7 +158,7 @@ impl FunctionProbes {
             {
                 return Err(availability.clone().into());
             }
-            while availability.serving.contains(&self.nodes[self.node]) {
+            while availability.serving.contains(&self.nodes[self.node].1) {
                 self.node = (self.node + 1) % self.nodes.len();
             }
             if self.attempt.is_empty() && !is_generated {
@@ -173,7 +173,7 @@ impl FunctionProbes {
                 probe: self.attempt.pop_front(),
                 function: Some(function.clone()),
                 start_ns: now_ns + pause_ns,
-                nodes: vec![NodeId(self.node as u8)],
+                nodes: vec![self.nodes[self.node].0],
                 ..Sweep::default()
             });
             return Ok(Some(ProbeStep::Operate));
@@ -198,7 +198,7 @@ impl FunctionProbes {
             Outcome::Fail(error) if is_answer(error) => None,
             Outcome::Fail(error) | Outcome::Info(error) => Some(&**error),
         };
-        subject.availability.add_attempt(&self.nodes[self.node], sweep.start_ns, error);
+        subject.availability.add_attempt(&self.nodes[self.node].1, sweep.start_ns, error);
         (self.node, self.missed_since_ns) =
             ((self.node + usize::from(error.is_some())) % self.nodes.len(), None);
         error.is_some()

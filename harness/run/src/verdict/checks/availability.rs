@@ -94,7 +94,7 @@ impl Check for Audit {
     const NEEDS: &[&str] = &["roll-call", "audit"];
 
     fn judge(run: &Run<'_>) -> Option<Judgement> {
-        let excused = stopped_by_damage(run.case?, run.history);
+        let excused = recovery::excused_nodes(run.case?, run.history);
         let recovery = recovery::expectation(run.case?, run.history);
         let result =
             checkers::audit::check(run.claims.target, run.history, &excused, recovery.as_ref())?;

@@ -139,7 +139,8 @@ impl Check for Verify {
 
     fn judge(run: &Run<'_>) -> Option<Judgement> {
         let commands = &run.case?.system.configuration?.description.cluster.verify;
-        verify::check(run.claims.target, run.history, !commands.is_empty())
+        let has_lists = crate::verdict::recovery::compares_member_lists(run.case?, run.history);
+        verify::check(run.claims.target, run.history, !commands.is_empty() || has_lists)
     }
 }
 

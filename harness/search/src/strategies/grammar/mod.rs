@@ -11,6 +11,7 @@ mod calibration;
 mod dimensions;
 mod discovery;
 mod events;
+mod maintenance;
 mod recording;
 mod rows;
 mod settings;
@@ -95,6 +96,8 @@ impl Grammar {
         let suits_system = |row: &&Row| {
             !(row.needs_files() && case.runs_in_memory())
                 && (row.form != Form::Upgrade || !case.roster().upgradable.is_empty())
+                && (row.form != Form::Resizing || case.roster().spare_members.is_some())
+                && (row.form != Form::Procedure || !case.roster().procedures.is_empty())
                 && (row.form != Form::Contention || case.workload.interface == Interface::Txn)
         };
         // Final reads that are repeated until the nodes agree need no fixed wait before them.
@@ -136,7 +139,12 @@ impl Grammar {
     ) {
         let lines = steps.iter().chain([&StepKind::End]).map(|it| it.print(roster));
         spec.scenario = Some(Vec::from_iter(lines).join("; "));
-        spec.time = Duration::from_millis(2 * expected_ms + SPARE_MS);
+        // Nothing says how long a user's commands take.
+        let actions = steps.iter().filter_map(|it| Some(it.action()?.0));
+        let open_ended =
+            actions.filter(|it| it.joins().is_some() || roster.procedures.contains_key(it.name()));
+        spec.time =
+            Duration::from_millis(2 * expected_ms + SPARE_MS * (1 + open_ended.count() as u64));
         spec.settle = spec.settle.min(self.settle_after_steps);
     }
 
@@ -228,9 +236,11 @@ impl Grammar {
         // The first try of a point needs the conditions under which its event was seen.
         let may_mix = matches!(row.form, Form::Steps | Form::UniformSteps | Form::Contention)
             || points.first().is_some_and(|it| it.is_repeated);
-        let length_ms = length_ms + if may_mix { writer.mix_versions() } else { 0 };
+        let length_ms = length_ms + if may_mix { writer.mix_cluster() } else { 0 };
         match row.form {
             Form::Upgrade => writer.write_upgrade()?,
+            Form::Resizing => writer.write_resizing()?,
+            Form::Procedure => writer.write_procedure()?,
             Form::Steps | Form::UniformSteps => {
                 let (aftermath, ending) = (writer.picker.fill(&[]), writer.picker.fill(row.ending));
                 writer.write(row.faults, length_ms, aftermath, ending)?;
@@ -292,8 +302,9 @@ impl Grammar {
         coverage.planned_values.extend(overdue.map(|it| it.0.clone()));
         let fits = |name: &str| {
             !is_damage(name)
-                && registry::find(name)
-                    .is_none_or(|it| usize::from(it.min_nodes) <= roster.victims().len())
+                && registry::find(name).is_none_or(|it| {
+                    usize::from(it.min_nodes) <= roster.victims().len() && !it.resizes_cluster()
+                })
         };
         let mut faults = overdue.map_or_else(
             || actions.take_turns(stream, (profile, coverage), fits),

@@ -39,6 +39,10 @@ pub(super) enum Form {
     WeakMoments,
     /// Nodes change their versions or settings one by one.
     Upgrade,
+    /// Nodes join and leave one by one.
+    Resizing,
+    /// Faults between the steps of a user's procedure.
+    Procedure,
     /// Its holes ignore the weights, so that every combination of values has a chance.
     UniformSteps,
     /// Its faults are added to a scenario of the corpus.
@@ -82,7 +86,7 @@ pub(super) const fn at_once(
 }
 
 impl Slot {
-    const fn times(self, fewest: u64, most: u64) -> Self {
+    pub(super) const fn times(self, fewest: u64, most: u64) -> Self {
         Self { count: (fewest, most), ..self }
     }
 }
@@ -123,7 +127,7 @@ const SOON: &[Span] = &[Instant, Brief, Brief, Partial];
 const ONE_NODE: &[Victim] = &[Leader, Leader, Follower, Any];
 const STEADY: &[Load] = &[Load::Steady];
 const ANY_FAULT: Slot = slot(&[], SOON, &[], &[], &[]);
-const CRASH_AT_RARE_EVENT: Slot =
+pub(super) const CRASH_AT_RARE_EVENT: Slot =
     slot(&[BackgroundEvent], &[Instant, Brief], &[Crash], &[Any], &[Instant]);
 
 pub(crate) const DISCOVERY: &str = "discovery";
@@ -136,6 +140,8 @@ pub(super) const ROWS: &[Row] = &[
         .in_form(Form::Discovery),
     row("work-list", [20, 8], &[]).in_form(Form::Sweep),
     row("upgrades", [30, 40], &[]).under(STEADY, &[]).in_form(Form::Upgrade),
+    row("members", [30, 40], &[]).under(STEADY, &[]).in_form(Form::Resizing),
+    row("procedures", [15, 20], &[]).under(STEADY, &[]).in_form(Form::Procedure),
     row("weak-moments", [2, 1], &[]).in_form(Form::WeakMoments),
     row("chains", [4, 24], &[
         at_once(&[Degradation], &[Leader, Any], &[Throughout]).times(0, 2),

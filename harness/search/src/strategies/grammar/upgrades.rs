@@ -18,7 +18,7 @@ impl Writer<'_> {
             .map(|change| StepKind::of_change(change, settings))
     }
 
-    fn change_one_node(&mut self) -> Option<()> {
+    pub(super) fn change_one_node(&mut self) -> Option<()> {
         let step = self.draw_change()?;
         self.admit(&step)?;
         self.wait(0);
@@ -28,15 +28,14 @@ impl Writer<'_> {
         Some(())
     }
 
-    /// Half the cases of other rows begin with a part of an upgrade. Returns how long that takes.
-    pub(super) fn mix_versions(&mut self) -> u64 {
+    /// Half the cases of other rows begin with a part of an upgrade.
+    pub(super) fn mix_versions(&mut self) {
         let changes = self.admission.settings.remaining_changes() as u64;
         if changes > 0 && self.picker.one_in(2) {
             for _ in 0..self.picker.stream.spread(1, changes.max(2) - 1) {
                 self.change_one_node();
             }
         }
-        self.now_ms
     }
 
     /// A part of an upgrade or all of it, with faults between its steps.

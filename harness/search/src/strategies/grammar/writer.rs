@@ -74,7 +74,7 @@ impl<'a> Writer<'a> {
         avoided: &'a [Cause],
     ) -> Self {
         let roster = case.roster();
-        let mut replicas = roster.victims();
+        let mut replicas = roster.without_spare_members().victims();
         replicas.retain(|it| roster.candidates.contains(it));
         // A system has other timeouts than that of its elections.
         let percent = if picker.one_in(10) { picker.stream.spread(150, 400) } else { 100 };
@@ -213,6 +213,8 @@ impl<'a> Writer<'a> {
     fn step_of(&mut self, choice: Choice, mut action: Action) -> Option<StepKind> {
         if action.setting_argument().is_some() {
             return self.draw_change().filter(|_| !choice.awaits_event());
+        } else if let Some(joins) = action.joins() {
+            return self.draw_resizing(joins).filter(|_| !choice.awaits_event());
         }
         let has_files = self.has_files();
         (has_files || choice.effect != Effect::TornCrash).then_some(())?;

@@ -10,6 +10,7 @@ use super::policy::Policy;
 use super::probes::{Probes, now_ns};
 use super::records::Records;
 use super::running::RunningService;
+use super::shared_directory;
 use super::words::{
     Answer, BEATS, Order, PATIENCE, Part, PodPart, Said, Service, Told, ear_of, say,
 };
@@ -361,6 +362,18 @@ impl Agent {
         match order {
             Order::Start => {
                 seat.node.place().start(&seat.desk).map(Answer::Process).map_err(failed)
+            }
+            Order::ImportShared(_) | Order::ExportShared => {
+                granted(matches!(seat.node, Occupant::Own(_)), "{shared}")?;
+                let directory =
+                    state_of_runs().join(targets_linux::cluster::shell::SHARED_DIRECTORY);
+                let answer = match order {
+                    Order::ImportShared(it) => {
+                        shared_directory::import(&directory, &it).map(|()| Answer::Done)
+                    }
+                    _ => shared_directory::export(&directory).map(Answer::Archive),
+                };
+                answer.map_err(|error| format!("cannot copy {{shared}}: {error}"))
             }
             Order::Kill => {
                 // Its own nodes a run may end at any time.

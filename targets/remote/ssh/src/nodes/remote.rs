@@ -71,6 +71,17 @@ impl NodeShell for RemoteShell {
         self.data.get().cloned().unwrap_or_default()
     }
 
+    fn import_shared(&self, archive: &str) -> Result<(), String> {
+        self.line.ask(Order::ImportShared(archive.to_owned())).map(drop)
+    }
+
+    fn export_shared(&self) -> Result<String, String> {
+        match self.line.ask(Order::ExportShared)? {
+            Answer::Archive(archive) => Ok(archive),
+            _ => Err("the agent has sent no archive".to_owned()),
+        }
+    }
+
     fn addresses(&self) -> Option<Vec<SocketAddr>> {
         Some(self.addresses.clone())
     }
@@ -125,14 +136,20 @@ impl Place for Remote {
         self.generation
     }
 
-    fn start(&mut self, desk: &Arc<NewsDesk>) -> Result<ProcessSeen, EnvironmentError> {
+    fn set_up(&mut self) -> Result<(), EnvironmentError> {
         if self.generation == 0
+            && self.shell.data.get().is_none()
             && let Answer::Begun(data) =
                 self.ask("set up", Order::Begin(self.part.clone().into()))?
         {
             let _ = self.shell.data.set(data);
             self.sync_real_disk()?;
         }
+        Ok(())
+    }
+
+    fn start(&mut self, desk: &Arc<NewsDesk>) -> Result<ProcessSeen, EnvironmentError> {
+        self.set_up()?;
         self.line.expect_stop(false);
         self.generation += 1;
         desk.born(self.id, self.generation);

@@ -74,6 +74,9 @@ pub(super) enum Order {
         undo: Vec<String>,
     },
     Wipe,
+    /// Replaces the copy of `{shared}` with this archive.
+    ImportShared(String),
+    ExportShared,
     /// Makes the files of a node that the run has started durable.
     Sync,
     /// Makes a write that the next power failure should lose.
@@ -284,6 +287,7 @@ pub(super) enum Answer {
     Heard(Vec<Arrival>),
     Log(String),
     Now(u64),
+    Archive(String),
 }
 
 /// A service as its host sees it.

@@ -49,6 +49,10 @@ pub const READY_AGAIN: &str = "ready again";
 pub const TRACER_SUSPECTED: &str = "the tracer may have caused an exit";
 pub const OUTSIDE_CLUSTER: &str = "outside the cluster";
 
+/// The places of a node in a cluster that grows and shrinks. A spare node begins with the first.
+pub const LEFT_CLUSTER: &str = "not a member";
+pub const JOINED_CLUSTER: &str = "a member";
+
 /// Go exits in the same way after these as after a failure of its runtime, which parking may cause.
 const GO_PROGRAM_ERRORS: [&str; 3] = ["panic: ", "concurrent map ", "sync: "];
 
@@ -118,6 +122,9 @@ impl RunModel {
             }
             (Some(Note::Reached { node, place }), _) => match place.as_str() {
                 TRACER_SUSPECTED | OUTSIDE_CLUSTER => _ = self.marks.insert((node, place)),
+                LEFT_CLUSTER | JOINED_CLUSTER => {
+                    self.memberships.push((at, node, place == JOINED_CLUSTER));
+                }
                 _ => {
                     self.add_sign_of_life(at, &node);
                     self.external_restarts.extend((place == SUPERVISOR_RESTART).then_some(node));
