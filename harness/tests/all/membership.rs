@@ -99,7 +99,7 @@ fn a_change_counts_only_once_the_list_shows_it() {
         return;
     }
     for (list, why) in [
-        ("echo n1 n2 n3", "`list` shows n2"),
+        ("echo n1.dc n2.dc n3.dc", "`list` shows n2"),
         ("echo n1, n22, http://{nodes.n3:{ip}}:80", "`list` lacks the member n2"),
         ("true", "`list` shows neither"),
     ] {
@@ -121,6 +121,8 @@ fn a_cluster_grows_and_shrinks_and_its_planted_bugs_are_found() {
         ("none", "join", 0, "5 observed"),
         ("none", "forget", 1, "n5"),
         ("returns", "join", 1, "`list` shows n3"),
+        ("lists-n1", "join", 1, "a member twice"),
+        ("lists-8e9e05", "join", 1, "names no node"),
     ] {
         let system = SYSTEM.replace("[vary]", &format!("environment.BUG = '{bug}'\n[vary]"));
         let flags = format!("--on sim --nodes 5 --set vary.mode={mode} --verbose");
@@ -142,6 +144,21 @@ fn a_message_that_the_old_version_cannot_read_is_found_only_in_a_mixed_cluster()
         let steps = format!("stop all; upgrade {nodes}; heal; wait 3s; end");
         let (code, text) = run_steps(&system, "--on sim --check durability=false", &steps);
         assert_eq!(code, expected, "{nodes}: {text}");
+    }
+}
+
+#[test]
+#[cfg(target_arch = "x86_64")]
+fn an_upgrade_of_a_spare_counts_only_once_it_has_joined() {
+    let versions =
+        "environment.VERSION = '{vary:version}'\n[vary]\nversion = { path = ['1', '2'] }";
+    let system = SYSTEM.replace("[vary]", versions) + "initial = 3";
+    for (join, expected) in
+        [("add-member n4;", 0), ("", 2)].into_iter().filter(|_| require_python_servers())
+    {
+        let steps = format!("wait 1s; upgrade n4; {join} wait 1s; end");
+        let (code, text) = run_steps(&system, "--on sim --nodes 4", &steps);
+        assert_eq!(code, expected, "{steps}: {text}");
     }
 }
 

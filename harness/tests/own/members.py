@@ -2,7 +2,8 @@
 
 MODE is `new`, `join` to copy the state of n1 first, or `forget`: a join without that copy.
 `members.py leave|add|list PRIMARY ADDRESS` changes or prints the members. A removed node exits.
-With BUG=returns, each join brings back the first members. With VERSION=2, copies are messages that version 1 ignores.
+With BUG=returns, each join brings back the first members. With BUG=lists-NAME, a change adds that entry to the list.
+With VERSION=2, copies are messages that version 1 ignores.
 """
 
 import contextlib
@@ -53,7 +54,8 @@ def answer(path: str) -> str | None:
                 if os.environ.get("BUG") == "returns":
                     members.update(first_members)
             case ["list", _]:
-                return " ".join(members)
+                extra = [os.environ.get("BUG", "")] if members != first_members else []
+                return "\n".join([*members, *(it[6:] for it in extra if it.startswith("lists-"))])
             case ["exit"]:
                 os._exit(3)
     return ""

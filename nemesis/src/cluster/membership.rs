@@ -58,6 +58,7 @@ impl Cluster<'_> {
 
     /// Makes faults, quorums, clients and checks follow a change of the members.
     pub(crate) fn set_member(&mut self, node: NodeId, is_member: bool) {
+        self[node].has_left |= !is_member && !self.is_outside(node);
         self.settings.set_member(node, is_member);
         self.roster = self.whole_roster.without(self.settings.outsiders());
         let place = if is_member { adapter::JOINED_CLUSTER } else { adapter::LEFT_CLUSTER };
@@ -89,7 +90,10 @@ impl Cluster<'_> {
     /// Whether random faults should pause. Many systems refuse maintenance while they are
     /// unhealthy, so it would otherwise happen only after the last fault.
     pub(crate) fn awaits_calm(&self) -> bool {
-        let is_stuck = |it: &Effect| matches!(it, Effect::Retrying { since_ms } if self.now_ms > since_ms + CALM_AFTER_MS);
+        let is_stuck = |it: &Effect| match it {
+            Effect::Retrying { since_ms } => self.now_ms > since_ms + CALM_AFTER_MS,
+            _ => false,
+        };
         self.active.iter().flat_map(|it| &it.effects).any(is_stuck)
     }
 

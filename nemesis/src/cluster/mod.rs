@@ -155,6 +155,8 @@ pub(crate) struct Node {
     machine: Option<Machine>,
     /// Those that its start command leaves out of the members.
     known_outsiders: Vec<NodeId>,
+    /// Whether it has ever been removed from a cluster that grows and shrinks.
+    pub(crate) has_left: bool,
 }
 
 /// An entry of the list: a fault, with what every kind of fault has.

@@ -1,6 +1,5 @@
 //! Turns the action of a step into an active fault.
 
-use super::procedure::Procedure;
 use crate::cluster::{ActiveFault, Cluster, Injection};
 use crate::fault::{Fault, Victims};
 use crate::mechanisms::catalogued::Catalogued;
@@ -31,7 +30,7 @@ pub(super) fn begin_action(
     let fault: Box<dyn ActiveFault> = match action {
         Action::Named(fault, pattern) => fault.create(cluster, nodes, pattern),
         Action::Command(name) if cluster.roster.procedures.contains_key(name) => {
-            Procedure::new(nodes[0])
+            super::new_procedure(nodes[0])
         }
         Action::Command(_) => Command::new(nodes[0]),
         Action::Directed(directed, _) => {

@@ -246,3 +246,8 @@ impl<E: Environment> Engine<E> {
         &mut self.cluster
     }
 }
+
+/// The one place where the engine recurses: a step can be a procedure, which consists of steps.
+fn new_procedure(node: targets_core::links::NodeId) -> Box<dyn crate::cluster::ActiveFault> {
+    procedure::Procedure::new(node)
+}

@@ -49,8 +49,19 @@ pub(super) fn choose_victims(
         return Ok(pool.first().map(|it| vec![*it]));
     }
     let Some(nodes) = choose(cluster, target, earlier) else { return Ok(None) };
-    let members = Vec::from_iter(nodes.iter().copied().filter(|it| !cluster.is_outside(*it)));
+    // A migration has to cover the data with which a removed node will return.
+    let has_data =
+        |it: NodeId| is_offline && cluster.roster.members_keep_data && cluster[it].has_left;
+    let members = Vec::from_iter(
+        nodes.iter().copied().filter(|it| !cluster.is_outside(*it) || has_data(*it)),
+    );
     Ok(Some(match target {
+        // The others get the members' version when they join.
+        _ if action.setting_argument() == Some("")
+            && members.len() >= cluster.roster.victims().len() =>
+        {
+            members
+        }
         _ if joins || action.setting_argument().is_some() || nodes.is_empty() => nodes,
         _ if !members.is_empty() => members,
         _ if is_offline => nodes,

@@ -1,20 +1,12 @@
 //! Runs the commands of `[membership]`, and compares the nodes' lists with what those have done.
 
+use super::member_state::{ListShape, MemberState};
 use super::membership::{MemberStep, Membership};
 use super::operator::{Operator, StepError, shown};
 use super::steps::{Step, Timeout};
-use std::collections::BTreeSet;
 use std::sync::{MutexGuard, PoisonError};
 use targets_core::inspection::CommandResult;
 use targets_core::links::NodeId;
-
-/// The members as the commands have left them.
-#[derive(Debug, Default)]
-pub(super) struct MemberState {
-    pub(super) outside: BTreeSet<NodeId>,
-    /// The nodes whose change has begun, and has not been confirmed.
-    uncertain: BTreeSet<NodeId>,
-}
 
 impl Membership {
     pub(super) fn list_step(&self) -> Option<Step> {
@@ -39,6 +31,11 @@ impl Operator {
         (change, subject): (MemberStep, NodeId),
         via: NodeId,
     ) -> Result<String, StepError> {
+        if self.member_state().first_shape.get().is_none() {
+            let list =
+                membership.list_step().and_then(|it| self.list_members(&it, via, &|| false).ok());
+            let _ = self.member_state().first_shape.set(list.map(|it| self.shape(&it, via)));
+        }
         self.member_state().uncertain.insert(subject);
         let mut output = String::new();
         if let run @ Some(_) = membership.command(change, self.name_of(via)) {
@@ -71,14 +68,19 @@ impl Operator {
         let nodes = membership.into_iter().flat_map(|it| it.members(&self.topology));
         let known = nodes.filter(|it| !state.uncertain.contains(it));
         let expected = Vec::from_iter(known.map(|it| (it, !state.outside.contains(&it))));
+        let first =
+            state.first_shape.get().cloned().flatten().filter(|_| state.uncertain.is_empty());
         drop(state);
         let compare = |&(via, _): &(NodeId, bool)| {
             let mut result = CommandResult::default();
             (result.command, result.node) = (shown(&list), via.to_string());
             match self.list_members(&list, via, cancelled) {
                 Ok(output) => {
-                    result.error =
+                    let surplus =
+                        first.as_ref().and_then(|it| self.shape(&output, via).surplus_over(it));
+                    let wrong =
                         expected.iter().find_map(|it| self.contradiction(&output, via, *it));
+                    result.error = wrong.or(surplus.map(String::from));
                     (result.is_violation, result.output) = (result.error.is_some(), output);
                 }
                 Err(error) => (result.error, result.output) = (Some(error.why), error.output),
@@ -109,14 +111,28 @@ impl Operator {
         via: NodeId,
         (node, is_member): (NodeId, bool),
     ) -> Option<String> {
-        let names =
-            [self.name_of(node), &self.addresses_at(via)[usize::from(node.0)].ip().to_string()];
-        let mut words = list.split(|c: char| !c.is_alphanumeric() && !"._-".contains(c));
-        match (words.any(|word| names.contains(&word)), is_member) {
+        match (self.mentions(list, via, node) > 0, is_member) {
             (true, false) => Some(format!("`list` shows {node}, which should not be a member")),
             (false, true) => Some(format!("`list` lacks the member {node}")),
             _ => None,
         }
+    }
+
+    fn mentions(&self, text: &str, via: NodeId, node: NodeId) -> usize {
+        let address = self.addresses_at(via)[usize::from(node.0)].ip().to_string();
+        let words = text.split(|c: char| !c.is_alphanumeric() && !"._-".contains(c));
+        words
+            .filter(|it| *it == address || it.split('.').next() == Some(self.name_of(node)))
+            .count()
+    }
+
+    fn shape(&self, list: &str, via: NodeId) -> ListShape {
+        let named = |text: &str| {
+            let nodes = self.topology.select(Some("all")).into_iter();
+            Vec::from_iter(nodes.map(|it| self.mentions(text, via, it)).filter(|it| *it > 0))
+        };
+        let others = list.lines().filter(|it| !it.trim().is_empty() && named(it).is_empty());
+        ListShape { mentions: named(list), lines_without_node: others.count() }
     }
 
     fn name_of(&self, node: NodeId) -> &str {

@@ -31,6 +31,7 @@ mod file;
 pub mod greeting;
 mod leader;
 mod member_commands;
+mod member_state;
 mod membership;
 mod node_counts;
 mod node_probe;

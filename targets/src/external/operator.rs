@@ -3,7 +3,7 @@
 
 use super::SystemConfig;
 use super::conditions::{MISMATCH, inequality};
-use super::member_commands::MemberState;
+use super::member_state::MemberState;
 use super::membership::Membership;
 use super::steps::{RequestLine, Step, Timeout};
 use std::hash::{DefaultHasher, Hash, Hasher};
@@ -233,9 +233,13 @@ impl Operator {
         steps.iter().flat_map(|step| {
             let (mut selected, outsiders) =
                 (self.topology.select(step.on.as_deref()), self.outsiders());
-            // An invariant that names only such nodes must not pass without having run.
             if selected.iter().any(|it| !outsiders.contains(it)) {
                 selected.retain(|it| !outsiders.contains(it));
+            } else if !selected.is_empty() {
+                // An invariant must not pass without having run, so a member stands in.
+                let absent = self.config.description.non_members(&self.topology, &outsiders);
+                let mut nodes = self.topology.select(Some("all")).into_iter();
+                selected = nodes.find(|it| !absent.contains(it)).map_or(selected, |it| vec![it]);
             }
             let nodes = match selected {
                 servers if step.on.is_none() => vec![servers.first().copied().unwrap_or_default()],
@@ -338,6 +342,13 @@ impl Operator {
                         false => shell.run(command, cancelled),
                     };
                     output.text = printed;
+                    let user = self.topology.nodes()[me].role.user.as_deref();
+                    if let Some(user) = user.filter(|_| step.is_offline && !data.is_empty()) {
+                        // Only root can, and only its commands leave files of another user.
+                        let words = ["chown", "-hRP", "--", user, data].map(String::from).into();
+                        let _ =
+                            shell.run_offline(&NodeCommand { words, ..command.clone() }, cancelled);
+                    }
                     result?;
                 }
                 (None, request) => {

@@ -4,6 +4,7 @@ mod availability;
 mod data;
 mod evidence;
 mod nodes;
+mod procedures;
 
 pub(super) use data::judge_model;
 pub(super) use evidence::{judge_doubts, judge_vacuity};
@@ -147,34 +148,9 @@ impl<'a> Run<'a> {
             let is_enforced = self.settings.enforces(info.name);
             results.extend(judge(self).map(|it| if is_enforced { it } else { not_enforced(it) }));
         }
-        self.doubt_after_interruption(&mut results);
+        procedures::doubt_after_interruption(self, &mut results, with_budget);
+        results.extend(procedures::doubt_about_unused_upgrades(self));
         results
-    }
-
-    /// The system is not to blame for what follows a procedure that has stopped halfway.
-    fn doubt_after_interruption(&self, results: &mut Vec<Judgement>) {
-        let procedure =
-            self.case.and_then(|it| super::recovery::interrupted_procedure(it, self.history));
-        let Some((fault, at)) = procedure.and_then(|it| Some((it, it.applied?))) else { return };
-        results.retain(|result| match &result.verdict {
-            // Each crash is a violation by itself, and the first may have stopped the procedure.
-            Verdict::Invalid { evidence } if result.checker == "crashes" => {
-                evidence.span_ns().is_some_and(|it| it.0 <= at.time_ns)
-            }
-            Verdict::Invalid { evidence } => {
-                evidence.span_ns().is_some_and(|it| it.1 <= at.time_ns)
-            }
-            _ => true,
-        });
-        let why = harness_config::terminal::screen::harmless_sentence(&format!(
-            "{} did not finish, so later violations do not count: {}",
-            fault.name, fault.result
-        ));
-        let why = why + " (see commands.log; with `retry = true`, a command is repeated)";
-        let (checker, claim) = ("procedures".to_owned(), "each procedure finishes".to_owned());
-        let doubt =
-            Judgement { checker, claim, verdict: Verdict::Unknown { why }, figures: Vec::new() };
-        results.insert(0, doubt.with_reason(Reason::CommandFailed));
     }
 
     /// The result of this check in an attempt of `exec --explore`.
