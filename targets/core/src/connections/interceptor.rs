@@ -1,20 +1,15 @@
-//! Follows requests and replies without knowing their protocol, and decides which ones a fault
-//! hits. Pure; the packet switch and the simulator carry out its decisions.
-//!
-//! A reply is the first data of a server after data of its caller. The kind of an exchange is the
-//! size of its request and of the request before, which TLS does not hide.
+//! Follows the calls of all connections, counts them, and decides what faults do to their
+//! segments. Pure; the packet switch and the simulator carry out its decisions.
 
-use super::binary_requests::BinaryRequest;
-use super::fingerprints::Fingerprints;
-use super::http2::RequestReader;
-use super::requests::{self, REQUEST_BYTES_MAX, UNNAMED, contains, is_handshake, is_http2_control};
+use super::connection::{Connection, Decision, Exchange, TcpSegment};
+use super::protocols::{Class, Outcome, UNNAMED};
 use super::responses::ErrorResponse;
+use super::selection::{Selection, add_variant};
 use super::{
     Call, CallActivity, ConnectionEffect, ConnectionFault, Hit, Hits, InterceptionState,
-    OBSERVER_ID, Replies, VARIANTS_MAX,
+    OBSERVER_ID, Replies,
 };
 use crate::links::Endpoint;
-use crate::seed::{Seed, Stream};
 use crate::vec_map::VecMap;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddrV4;
@@ -25,136 +20,12 @@ const HITS_MAX: usize = 100;
 const CALLS_MAX: usize = 500;
 /// Linux gives callers their ports from here on.
 const EPHEMERAL_PORT_MIN: u16 = 32_768;
-/// After a hit, the caller gets so long to reconnect and retry.
-const PAUSE_NS: u64 = 120_000_000;
-/// Without a new kind of exchange for so long, all kinds get another turn.
-const ROUND_NS: u64 = 400_000_000;
-
-/// What matters of a packet.
-#[derive(Clone, Copy, Debug)]
-pub struct TcpSegment<'a> {
-    pub from: SocketAddrV4,
-    pub to: SocketAddrV4,
-    pub opens: bool,
-    pub finishes: bool,
-    pub resets: bool,
-    /// Nothing if data is never sent twice.
-    pub sequence: Option<u32>,
-    pub payload: &'a [u8],
-}
-
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum Decision {
-    #[default]
-    Pass,
-    /// Drop it, and reset both ends.
-    Reset,
-    /// Keep it until this fault ends.
-    Hold(u32),
-    /// Drop it, reset the server, and send the caller this response and the end of the stream.
-    Respond {
-        response: ErrorResponse,
-        is_from_server: bool,
-    },
-    Drop,
-}
-
-#[derive(Debug, Default)]
-struct Connection {
-    /// The beginning of the request that awaits its reply.
-    request: Option<Vec<u8>>,
-    /// When the latest call began, if that was seen.
-    request_ns: Option<u64>,
-    /// The decoded request lines of the latest HTTP/2 requests.
-    request_lines: String,
-    http2: Option<RequestReader>,
-    /// The TCP sequence number that follows the caller's data.
-    next_sequence: Option<u32>,
-    /// Of the latest call.
-    name: String,
-    previous_size: usize,
-    fingerprints: Fingerprints,
-    is_closed_by_caller: bool,
-    decision: Decision,
-}
-
-impl Connection {
-    /// Takes data of the caller, and returns the names of the calls that begin with it.
-    fn add_request(&mut self, segment: TcpSegment<'_>, is_control: bool) -> Vec<String> {
-        let (payload, unseen) = (segment.payload, self.unseen_part(segment));
-        self.http2 = self.http2.take().or_else(|| RequestReader::for_connection(unseen));
-        let is_new = !is_control && self.request.is_none() && !unseen.is_empty();
-        if is_new {
-            self.request_lines.clear();
-        }
-        if !is_control {
-            let request = self.request.get_or_insert_default();
-            request.extend(payload.iter().take(REQUEST_BYTES_MAX - request.len()));
-        }
-        let names = match self.http2.as_mut().map(|it| it.read(unseen)) {
-            Some(Ok(lines)) => {
-                if self.request_lines.len() < REQUEST_BYTES_MAX {
-                    self.request_lines.extend(lines.iter().map(String::as_str));
-                }
-                lines.iter().map(|line| requests::name(line.as_bytes())).collect()
-            }
-            _ => {
-                self.http2 = None;
-                Vec::from_iter(is_new.then(|| requests::name(payload)))
-            }
-        };
-        if let Some(name) = names.last() {
-            self.name.clone_from(name);
-            // HPACK encodes a repeated request differently from the first one.
-            self.fingerprints.begin_request(name, if self.http2.is_some() { &[] } else { payload });
-        }
-        names
-    }
-
-    /// Leaves out what TCP sends again. After a gap, the state of HPACK is unknown.
-    fn unseen_part<'a>(
-        &mut self,
-        TcpSegment { sequence, payload, .. }: TcpSegment<'a>,
-    ) -> &'a [u8] {
-        let Some(sequence) = sequence else { return payload };
-        let repeated = self.next_sequence.unwrap_or(sequence).wrapping_sub(sequence).cast_signed();
-        if repeated < 0 {
-            self.http2 = None;
-        }
-        let unseen = payload.get(usize::try_from(repeated).unwrap_or(0)..).unwrap_or_default();
-        if !unseen.is_empty() {
-            self.next_sequence = Some(sequence.wrapping_add(payload.len() as u32));
-        }
-        unseen
-    }
-}
-
-/// The server's port, and the size classes of two requests in a row.
-type Kind = (u16, usize, usize);
-
-/// A request that is being sent, or whose reply begins.
-#[derive(Clone, Copy)]
-struct Exchange<'a> {
-    request: &'a [u8],
-    request_lines: &'a str,
-    name: &'a str,
-    kind: Kind,
-    /// Of the request, or of both the request and the reply.
-    fingerprint: u64,
-    /// The part of the request that faults have been asked about already.
-    earlier_part: &'a [u8],
-    is_delivered: bool,
-}
 
 #[derive(Debug)]
 struct ActiveFault {
     fault: ConnectionFault,
-    stream: Stream,
-    matches: u32,
-    kinds_hit: BTreeSet<Kind>,
-    fingerprints: BTreeSet<u64>,
+    selection: Selection,
     first_caller: Option<Endpoint>,
-    last_hit_ns: Option<u64>,
     count: u64,
     hits: Vec<(u64, String)>,
     activity: BTreeMap<String, CallActivity>,
@@ -173,6 +44,30 @@ pub struct Interceptor {
 struct CallTable(BTreeMap<(Endpoint, Endpoint, String), Call>);
 
 impl CallTable {
+    fn count(
+        &mut self,
+        link: (Endpoint, Endpoint),
+        exchange: &Exchange,
+        hit: Option<ConnectionEffect>,
+    ) {
+        let Exchange { request, request_ns, reply, .. } = exchange;
+        let call = self.entry(link, &request.name);
+        hit.into_iter().for_each(|effect| *call.hits.entry(effect).or_default() += 1);
+        let is_write = request.class == Class::Call && !request.is_read;
+        let is_accepted =
+            hit.is_none() && matches!(reply, Some(Outcome::Status(201 | 202 | 204, _)));
+        call.count += u64::from(exchange.is_new && request.class != Class::Handshake);
+        call.writes += u64::from(reply.is_none() && is_write);
+        call.accepted_writes += u64::from(is_accepted && is_write);
+        let seen = if reply.is_some() { &mut call.replies } else { &mut call.requests };
+        if exchange.is_worth_a_step()
+            && add_variant(seen, exchange.fingerprint())
+            && request.is_unreadable
+        {
+            call.unreadable_ns = Some(*request_ns);
+        }
+    }
+
     fn entry(&mut self, (caller, server): (Endpoint, Endpoint), name: &str) -> &mut Call {
         let mut key = (caller, server, name.to_owned());
         if name.is_empty() || self.0.len() >= CALLS_MAX && !self.0.contains_key(&key) {
@@ -183,6 +78,8 @@ impl CallTable {
             server,
             name: name.clone(),
             count: 0,
+            writes: 0,
+            accepted_writes: 0,
             hits: BTreeMap::new(),
             requests: BTreeSet::new(),
             replies: BTreeSet::new(),
@@ -195,31 +92,17 @@ impl CallTable {
 impl Interceptor {
     pub fn begin(&mut self, id: u32, fault: ConnectionFault) {
         if id == OBSERVER_ID {
-            // Until now, the only clients were Tribunal's own probes.
+            // Until now, the only clients were Tribunal's own probes and a test's fixtures.
             self.calls.0.retain(|(caller, ..), _| *caller != Endpoint::Clients);
             for call in self.calls.0.values_mut() {
                 (call.count, call.requests, call.replies, call.unreadable_ns) = Default::default();
             }
+            self.connections.values_mut().for_each(|it| it.conversation.begin_observation());
         }
-        let seed = if let Replies::EachKind(seed) = fault.replies { seed } else { 0 };
-        let (matches, kinds_hit, fingerprints, first_caller, last_hit_ns, count, hits) =
-            Default::default();
-        let stream = Seed(seed).stream("replies");
-        self.faults.insert(
-            id,
-            ActiveFault {
-                fault,
-                stream,
-                matches,
-                kinds_hit,
-                fingerprints,
-                first_caller,
-                last_hit_ns,
-                count,
-                hits,
-                activity: BTreeMap::new(),
-            },
-        );
+        let (first_caller, count, hits, activity) = Default::default();
+        let selection = Selection::new(fault.replies);
+        self.faults
+            .insert(id, ActiveFault { fault, selection, first_caller, count, hits, activity });
     }
 
     pub fn end(&mut self, id: u32, now_ns: u64) -> Hits {
@@ -229,9 +112,7 @@ impl Interceptor {
         }
         for connection in self.connections.values_mut() {
             match connection.decision {
-                Decision::Hold(holder) if holder == id => {
-                    (connection.decision, connection.request) = (Decision::Pass, None);
-                }
+                Decision::Hold(holder) if holder == id => connection.decision = Decision::Pass,
                 // Its response may have been lost, and the caller must not wait for ever.
                 Decision::Respond { .. } if ended.fault.effect.is_error_response() => {
                     connection.decision = Decision::Reset;
@@ -282,12 +163,9 @@ impl Interceptor {
             return Decision::Pass;
         }
         if segment.resets || segment.finishes && segment.payload.is_empty() {
-            for ends in [(segment.from, segment.to), (segment.to, segment.from)] {
-                self.connections.entry(ends).and_modify(|it| {
-                    it.http2 = None;
-                    it.is_closed_by_caller |= ends.0 == segment.from;
-                });
-            }
+            self.connections
+                .entry((segment.from, segment.to))
+                .and_modify(|it| it.is_closed_by_caller = true);
         }
         if segment.resets {
             return Decision::Pass;
@@ -303,67 +181,31 @@ impl Interceptor {
             Decision::Respond { .. } if segment.finishes && !is_from_server => {
                 return Decision::Reset;
             }
-            Decision::Respond { .. } => return Decision::Drop,
-            held @ Decision::Hold(_) if is_from_server && (has_data || segment.finishes) => {
-                return held;
-            }
-            Decision::Pass | Decision::Hold(_) if has_data => {}
-            _ => return Decision::Pass,
+            Decision::Respond { .. } | Decision::Drop => return Decision::Drop,
+            Decision::Pass | Decision::Hold(_) => connection.last_seen_ns = now_ns,
         }
-        let is_control = is_http2_control(segment.payload);
         let call_link = if is_from_server { (link.1, link.0) } else { link };
         let is_observed = self.faults.contains_key(&OBSERVER_ID);
-        let request = connection.request.take_if(|_| match is_from_server {
-            true => !is_control,
-            // Kafka's clients do not wait for a reply before they send the next request.
-            false => BinaryRequest::parse(segment.payload).is_some_and(|it| !it.is_handshake()),
-        });
-        let earlier_bytes = connection.request.as_ref().map_or(0, Vec::len);
-        if !is_from_server {
-            let names = connection.add_request(segment, is_control);
-            if !names.is_empty() {
-                connection.request_ns = Some(now_ns);
-            }
-            for name in names.iter().filter(|_| is_observed) {
-                self.calls.entry(call_link, name).count +=
-                    u64::from(!is_handshake(segment.payload));
+        let exchanges = connection.read(segment, is_from_server, now_ns);
+        // A reset needs only data, and no whole message.
+        for exchange in exchanges.iter().map(Some).chain(has_data.then_some(None)) {
+            let mut faults =
+                self.faults.iter_mut().filter(|_| connection.decision == Decision::Pass);
+            let hit = faults.find_map(|(id, it)| {
+                Some((it.decide(*id, call_link, exchange, ends.1.port(), now_ns)?, it.fault.effect))
+            });
+            connection.decision = hit.map_or(connection.decision, |it| it.0);
+            if let Some(exchange) = exchange.filter(|_| is_observed) {
+                self.calls.count(call_link, exchange, hit.map(|it| it.1));
             }
         }
-        if connection.decision != Decision::Pass {
-            return Decision::Pass;
-        }
-        let request = if is_from_server || is_control { &request } else { &connection.request };
-        let exchange = request.as_deref().map(|request| Exchange {
-            request,
-            request_lines: &connection.request_lines,
-            name: &connection.name,
-            kind: (ends.1.port(), connection.previous_size, size_class(request.len())),
-            fingerprint: match is_from_server {
-                true => connection.fingerprints.of_reply(segment.payload),
-                false => connection.fingerprints.request,
-            },
-            earlier_part: &request[..earlier_bytes],
-            is_delivered: is_from_server,
-        });
-        if let Some(exchange) = exchange.filter(|it| is_observed && !is_handshake(it.request)) {
-            let call = self.calls.entry(call_link, exchange.name);
-            let seen = if is_from_server { &mut call.replies } else { &mut call.requests };
-            if add_variant(seen, exchange.fingerprint) && connection.fingerprints.is_unreadable {
-                call.unreadable_ns = connection.request_ns;
+        match connection.decision {
+            Decision::Hold(_) if !(is_from_server && (has_data || segment.finishes)) => {
+                Decision::Pass
             }
+            Decision::Respond { response, .. } => Decision::Respond { response, is_from_server },
+            decision => decision,
         }
-        let hit = self
-            .faults
-            .iter_mut()
-            .find_map(|(id, it)| Some((it.decide(*id, link, exchange, now_ns)?, it.fault.effect)));
-        if let Some(((_, effect), exchange)) = hit.zip(exchange).filter(|_| is_observed) {
-            *self.calls.entry(call_link, exchange.name).hits.entry(effect).or_default() += 1;
-        }
-        if let Some(Exchange { kind: (.., size), is_delivered: true, .. }) = exchange {
-            connection.previous_size = size;
-        }
-        connection.decision = hit.map(|(decision, _)| decision).unwrap_or_default();
-        connection.decision
     }
 
     /// The caller and the server of a segment's connection, once they can be told apart.
@@ -375,37 +217,40 @@ impl Interceptor {
             return known;
         }
         if self.connections.len() >= CONNECTIONS_MAX {
-            // These would be forgotten for good: a held reply, and the state of HPACK.
-            let is_needed =
-                |it: &Connection| matches!(it.decision, Decision::Hold(_)) || it.http2.is_some();
-            self.connections.retain(|_, it| is_needed(it));
+            // The half that is closed or was idle longest goes, except for held replies.
+            let rank = |it: &Connection| (!it.is_closed_by_caller, it.last_seen_ns);
+            let mut ranks = Vec::from_iter(self.connections.values().map(rank));
+            let median = *ranks.select_nth_unstable(CONNECTIONS_MAX / 2).1;
+            self.connections
+                .retain(|_, it| matches!(it.decision, Decision::Hold(_)) || rank(it) > median);
         }
         // Of an older connection, the ports tell; if they do not, the caller speaks first.
         let is_reply =
             !opens && from.port() < EPHEMERAL_PORT_MIN && to.port() >= EPHEMERAL_PORT_MIN;
         let ends = if is_reply { (to, from) } else { (from, to) };
         (self.connections.len() < CONNECTIONS_MAX).then(|| {
-            self.connections.insert(
-                ends,
-                Connection { request: is_reply.then(Vec::new), ..Connection::default() },
-            );
+            let mut connection = Connection::default();
+            connection.begins_with_reply = is_reply;
+            self.connections.insert(ends, connection);
             ends
         })
     }
 }
 
 impl ActiveFault {
+    /// `link` goes from the caller to the server.
     fn decide(
         &mut self,
         id: u32,
         link: (Endpoint, Endpoint),
-        exchange: Option<Exchange<'_>>,
+        exchange: Option<&Exchange>,
+        port: u16,
         now_ns: u64,
     ) -> Option<Decision> {
         let (decision, text) = match self.fault.effect {
             ConnectionEffect::Observe => {
-                let Exchange { name, is_delivered, .. } = exchange?;
-                if !is_delivered && self.fault.links.contains(&(link.1, link.0)) {
+                let name = &*exchange?.request.name;
+                if exchange?.reply.is_none() && self.fault.links.contains(&(link.1, link.0)) {
                     let has_room =
                         self.activity.len() < CALLS_MAX || self.activity.contains_key(name);
                     let name = if has_room { name } else { "" };
@@ -420,9 +265,9 @@ impl ActiveFault {
                 self.fault.links.iter().find(|it| [link, (to, from)].contains(it))?;
                 (Decision::Reset, format!("a connection between {from} and {to} is reset"))
             }
-            _ => self.decide_exchange(id, link, exchange?, now_ns)?,
+            _ => self.decide_exchange(id, link, exchange?, port, now_ns)?,
         };
-        (self.count, self.last_hit_ns) = (self.count + 1, Some(now_ns));
+        self.count += 1;
         self.hits.extend((self.hits.len() < HITS_MAX).then_some((now_ns, text)));
         Some(decision)
     }
@@ -430,16 +275,18 @@ impl ActiveFault {
     fn decide_exchange(
         &mut self,
         id: u32,
-        (from, to): (Endpoint, Endpoint),
-        exchange: Exchange<'_>,
+        (caller, server): (Endpoint, Endpoint),
+        exchange: &Exchange,
+        port: u16,
         now_ns: u64,
     ) -> Option<(Decision, String)> {
-        let Exchange { request, name, is_delivered, .. } = exchange;
+        let (request, is_delivered) = (&exchange.request, exchange.reply.is_some());
         let ConnectionFault { effect, replies, status, .. } = self.fault;
-        let (server, caller) = if is_delivered { (from, to) } else { (to, from) };
         let is_due = is_delivered != effect.hits_requests();
         (is_due && self.fault.links.contains(&(server, caller))).then_some(())?;
-        let response = effect.is_error_response().then(|| ErrorResponse::to(request, status));
+        let response = effect
+            .is_error_response()
+            .then(|| Some(ErrorResponse::new(status, request.http_stream?)));
         let (decision, fate) = match (response, is_delivered) {
             (Some(Some(response)), is_from_server) => {
                 let when = if is_delivered { "after" } else { "before" };
@@ -456,9 +303,9 @@ impl ActiveFault {
             }
             _ => (Decision::Reset, "lost".to_owned()),
         };
-        self.selects(exchange, now_ns).then(|| {
+        self.selection.selects(&self.fault, exchange, port, now_ns).then(|| {
             // The request may be older than the first fault.
-            let name = if name.is_empty() { UNNAMED } else { name };
+            let name = if request.name.is_empty() { UNNAMED } else { &request.name };
             self.first_caller.get_or_insert(caller);
             let text = match effect {
                 ConnectionEffect::DropRequest => {
@@ -469,58 +316,4 @@ impl ActiveFault {
             (decision, text)
         })
     }
-
-    fn selects(&mut self, exchange: Exchange<'_>, now_ns: u64) -> bool {
-        let Exchange { request, request_lines, kind, earlier_part, .. } = exchange;
-        // After a lost handshake, the request that matters is never sent.
-        let is_skipped = self.fault.matching.is_empty() && is_handshake(request);
-        let texts = [request, request_lines.as_bytes()];
-        if is_skipped || !texts.iter().any(|it| contains(it, &self.fault.matching)) {
-            return false;
-        }
-        let is_counted = match (&self.fault.named, self.fault.replies) {
-            (Some(name), _)
-                if name != exchange.name
-                    && *name != crate::secrets::with_placeholders(exchange.name) =>
-            {
-                return false;
-            }
-            (Some(_), Replies::Nth(_)) => {
-                !add_variant(&mut self.fingerprints, exchange.fingerprint)
-            }
-            // A request of several segments is still one request.
-            (None, Replies::Nth(_)) => {
-                !earlier_part.is_empty() && contains(earlier_part, &self.fault.matching)
-            }
-            _ => false,
-        };
-        if is_counted {
-            return false;
-        }
-        self.matches = self.matches.saturating_add(1);
-        match self.fault.replies {
-            Replies::All => true,
-            Replies::Nth(number) => self.matches == number,
-            Replies::First(count) => self.matches <= count,
-            Replies::EachKind(_) => {
-                let quiet_ns = self.last_hit_ns.map_or(u64::MAX, |it| now_ns.saturating_sub(it));
-                if quiet_ns > ROUND_NS {
-                    self.kinds_hit.clear();
-                }
-                // If sizes vary, the first exchange of every transaction looks new. Chance lets
-                // the later ones have a turn too.
-                quiet_ns > PAUSE_NS && self.stream.below(3) == 0 && self.kinds_hit.insert(kind)
-            }
-        }
-    }
-}
-
-/// Returns whether the fingerprint is a new one.
-fn add_variant(seen: &mut BTreeSet<u64>, fingerprint: u64) -> bool {
-    seen.len() < VARIANTS_MAX && seen.insert(fingerprint)
-}
-
-/// The size of a large request says more about its values than about its kind.
-fn size_class(bytes: usize) -> usize {
-    if bytes < 128 { bytes } else { bytes.next_power_of_two() }
 }

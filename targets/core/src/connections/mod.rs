@@ -1,17 +1,19 @@
 //! Faults of single TCP connections. A cut link only delays a reply, because TCP sends it again;
 //! these reset its connection, or stall it while the others go on.
 
-mod binary_requests;
-mod fingerprints;
-mod http2;
+mod connection;
 mod interceptor;
-mod requests;
+mod protocols;
 mod responses;
+mod selection;
 #[cfg(test)]
 mod tests;
 
-pub use interceptor::{Decision, Interceptor, TcpSegment};
+pub use connection::{Decision, TcpSegment};
+pub use interceptor::Interceptor;
+pub use protocols::UNNAMED;
 pub use responses::ErrorResponse;
+pub use selection::{ANY_PART, is_name_of};
 
 use crate::links::Endpoint;
 use serde::Serialize;
@@ -153,6 +155,9 @@ pub struct Call {
     pub name: String,
     /// Since the observer last began, without handshakes.
     pub count: u64,
+    /// How many of those were no reads, and how many of these got the status 201, 202 or 204.
+    pub writes: u64,
+    pub accepted_writes: u64,
     pub hits: BTreeMap<ConnectionEffect, u64>,
     /// The fingerprints of its requests and of its replies, since the observer last began.
     pub requests: BTreeSet<u64>,

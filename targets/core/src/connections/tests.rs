@@ -1,7 +1,9 @@
 //! A caller that runs transactions against a server, under each kind of fault.
 
+use super::protocols::tests::{Dialogue, Sample, samples};
 use super::*;
 use crate::links::NodeId;
+use crate::seed::{Seed, Stream};
 use std::collections::BTreeSet;
 use std::net::{Ipv4Addr, SocketAddrV4};
 
@@ -57,55 +59,17 @@ fn only_the_selected_reply_is_hit() {
 }
 
 #[test]
-fn an_observer_counts_calls_and_lets_a_fault_match_an_indexed_method() {
-    let mut interceptor = Interceptor::default();
-    let mut begin = |id, effect, replies, matching: &str| {
-        let mut fault = ConnectionFault::new(effect, replies);
-        (fault.links, fault.matching) = (vec![(SERVER, Endpoint::Clients)], matching.to_owned());
-        interceptor.begin(id, fault);
-    };
-    begin(OBSERVER_ID, ConnectionEffect::Observe, Replies::All, "");
-    begin(1, ConnectionEffect::DropReply, Replies::Nth(2), "charge");
-    let [caller, server] = [40_000, 50_051].map(|it| SocketAddrV4::new(Ipv4Addr::LOCALHOST, it));
-    let paths = ["/Ledger/Charge", "/Ledger/List", "/Ledger/Charge"];
-    let mut next_sequence = u32::MAX - 40;
-    let decisions = http2::tests::segments(&paths).into_iter().map(|request| {
-        let (opens, finishes, resets) = Default::default();
-        let sequence = Some(next_sequence);
-        next_sequence = next_sequence.wrapping_add(request.len() as u32);
-        let mut send = |link, from, to, payload| {
-            let segment = TcpSegment { from, to, opens, finishes, resets, sequence, payload };
-            interceptor.inspect(link, segment, 0)
-        };
-        // The second is a retransmission.
-        for _ in 0..2 {
-            send((Endpoint::Clients, SERVER), caller, server, &request[..]);
-        }
-        send((SERVER, Endpoint::Clients), server, caller, b"ok") == Decision::Reset
-    });
-    assert_eq!(Vec::from_iter(decisions), [false, false, false, true]);
-    let calls = interceptor.end(OBSERVER_ID, 0).calls;
-    let rows = Vec::from_iter(calls.iter().map(|it| (it.name.as_str(), it.count, it.hits.len())));
-    assert_eq!(rows, [("POST /Ledger/Charge", 2, 1), ("POST /Ledger/List", 1, 0)]);
-}
-
-#[test]
 fn a_named_fault_counts_repetitions_once() {
     let poll = "*2\r\n$4\r\nLPOP\r\n$4\r\njobs\r\n";
     let exchanges = [
         (poll, "$-1\r\n"),
         (poll, "$-1\r\n"),
         (poll, "$2\r\n17\r\n"),
-        ("insert into orders values (17)", "ok"),
+        ("insert into orders values (17)\n", "ok"),
         ("insert into orders values (180)", "ok"),
         ("commit", "ok"),
         ("insert into outbox values (17)", "ok"),
         ("commit", "ok"),
-        ("B\0\0\0\x11\0_pg3_0\0\0\0 17", "ok"),
-        ("B\0\0\0\x11\0_pg3_0\0\0\0 18", "ok"),
-        ("B\0\0\0\x11\0_pg3_1\0\0\0 18", "ok"),
-        ("\x17\x03\x03\0\x04qzkv", "ok"),
-        ("\x17\x03\x03\0\x04wxyj", "ok"),
     ];
     let [caller, server] = [40_000, 5432].map(|it| SocketAddrV4::new(Ipv4Addr::LOCALHOST, it));
     for (effect, name, expected) in [
@@ -113,8 +77,6 @@ fn a_named_fault_counts_repetitions_once() {
         (ConnectionEffect::DropRequest, "LPOP", None),
         (ConnectionEffect::DropRequest, "INSERT", Some(6)),
         (ConnectionEffect::KillCaller, "COMMIT", Some(7)),
-        (ConnectionEffect::DropRequest, "EXECUTE", Some(10)),
-        (ConnectionEffect::DropReply, "a request", Some(12)),
     ] {
         let mut fault = ConnectionFault::new(effect, Replies::Nth(2));
         (fault.links, fault.named) = (vec![(SERVER, Endpoint::Clients)], Some(name.to_owned()));
@@ -133,24 +95,114 @@ fn a_named_fault_counts_repetitions_once() {
     }
 }
 
-#[test]
-fn a_handshake_in_a_pipeline_does_not_hide_a_request_or_its_reply() {
-    let metadata: &[u8] = b"\0\0\0\x0b\0\x03\0\x02\0\0\0\x01\0\x01a";
-    let produce: &[u8] = b"\0\0\0\x0b\0\0\0\x02\0\0\0\x02\0\x01a";
-    let [caller, server] = [40_000, 9092].map(|it| SocketAddrV4::new(Ipv4Addr::LOCALHOST, it));
-    for requests in [[metadata, produce], [produce, metadata]] {
-        let mut fault = ConnectionFault::new(ConnectionEffect::DropReply, Replies::Nth(1));
-        (fault.links, fault.named) = (vec![(SERVER, Endpoint::Clients)], Some("Produce".into()));
-        let mut interceptor = Interceptor::default();
-        interceptor.begin(1, fault);
-        let mut send = |link, from, to, payload| {
-            let (opens, finishes, resets, sequence) = Default::default();
-            let segment = TcpSegment { from, to, opens, finishes, resets, sequence, payload };
-            interceptor.inspect(link, segment, 0)
+/// Plays interleaved connections, with retransmissions. Returns their calls, and the number of
+/// hits of a fault.
+fn observe(
+    dialogues: &[Dialogue],
+    fault: Option<ConnectionFault>,
+    stream: &mut Stream,
+) -> (Vec<Call>, u64) {
+    let (mut interceptor, links) = (Interceptor::default(), vec![(SERVER, Endpoint::Clients)]);
+    let observer = ConnectionFault::new(ConnectionEffect::Observe, Replies::All);
+    for (id, fault) in [(OBSERVER_ID, observer)].into_iter().chain(fault.map(|it| (1, it))) {
+        interceptor.begin(id, ConnectionFault { links: links.clone(), ..fault });
+    }
+    let open = |dialogue: &Dialogue| [(false, Vec::new())].into_iter().chain(dialogue.clone());
+    let mut open =
+        Vec::from_iter((40_000..).zip(dialogues).map(|it| (it.0, open(it.1), [u32::MAX - 40; 2])));
+    while !open.is_empty() {
+        let position = stream.below(open.len() as u64) as usize;
+        let (port, segments, sequences) = &mut open[position];
+        let Some((is_reply, payload)) = &segments.next() else {
+            drop(open.remove(position));
+            continue;
         };
-        for request in requests {
-            send((Endpoint::Clients, SERVER), caller, server, request);
+        let mut ends = [(Endpoint::Clients, *port), (SERVER, 80)];
+        ends.rotate_left((*is_reply).into());
+        let [from, to] = ends.map(|it| SocketAddrV4::new(Ipv4Addr::LOCALHOST, it.1));
+        let next = &mut sequences[usize::from(*is_reply)];
+        let sequence = Some(std::mem::replace(next, next.wrapping_add(payload.len() as u32)));
+        let segment = TcpSegment {
+            from,
+            to,
+            opens: payload.is_empty(),
+            finishes: false,
+            resets: false,
+            sequence,
+            payload,
+        };
+        for _ in 0..stream.between(1, 2) {
+            interceptor.inspect((ends[0].0, ends[1].0), segment, 0);
         }
-        assert_eq!(send((SERVER, Endpoint::Clients), server, caller, b"ok"), Decision::Reset);
+    }
+    (interceptor.end(OBSERVER_ID, 0).calls, interceptor.end(1, 0).count)
+}
+
+#[test]
+fn each_protocol_has_its_names_and_its_steps() {
+    for sample in samples() {
+        let (calls, _) = observe(&[sample.in_turns()], None, &mut Seed(1).stream("order"));
+        let steps = calls
+            .iter()
+            .map(|it| format!("{} {}/{}", it.name, it.requests.len(), it.replies.len()));
+        assert_eq!(Vec::from_iter(steps).join(", "), sample.steps);
+    }
+}
+
+#[test]
+fn segmentation_pipelining_and_concurrency_never_change_the_steps() {
+    let (samples, stream) = (samples(), &mut Seed(1).stream("traffic"));
+    let (expected, _) =
+        observe(&Vec::from_iter(samples.iter().map(Sample::in_turns)), None, stream);
+    for _ in 0..300 {
+        let dialogues = Vec::from_iter(samples.iter().map(|it| it.rearranged(stream)));
+        assert_eq!(observe(&dialogues, None, stream).0, expected);
+        let call = stream.pick(&expected).unwrap();
+        for (effect, variants) in [
+            (ConnectionEffect::DropRequest, &call.requests),
+            (ConnectionEffect::DropReply, &call.replies),
+        ] {
+            let mut last = ConnectionFault::new(effect, Replies::Nth(variants.len() as u32));
+            last.named = Some(call.name.clone());
+            assert_eq!(
+                observe(&dialogues, Some(last), stream).1,
+                variants.len().min(1) as u64,
+                "{call:?}"
+            );
+        }
+    }
+}
+
+#[test]
+fn a_verb_matches_only_its_statements_and_former_names_still_select() {
+    let dialogues = Vec::from_iter(samples().iter().map(Sample::in_turns));
+    for (matching, named, expected) in [
+        ("commit", None, "COMMIT of INSERT orders, COMMIT of UPDATE jobs"),
+        ("", Some("COMMIT"), "COMMIT of INSERT orders, COMMIT of UPDATE jobs"),
+        ("", Some("INSERT"), "INSERT orders (in a transaction)"),
+        ("", Some("EXECUTE"), "DELETE jobs, UPDATE jobs (first in a transaction)"),
+        ("charge", Some("POST /?"), "POST /graphql"),
+    ] {
+        let mut fault = ConnectionFault::new(ConnectionEffect::DropReply, Replies::All);
+        (fault.matching, fault.named) = (matching.to_owned(), named.map(String::from));
+        let (mut calls, _) = observe(&dialogues, Some(fault), &mut Seed(1).stream("order"));
+        calls.retain(|it| !it.hits.is_empty());
+        assert_eq!(Vec::from_iter(calls.into_iter().map(|it| it.name)).join(", "), expected);
+    }
+}
+
+#[test]
+fn damaged_traffic_has_short_printable_names() {
+    let stream = &mut Seed(1).stream("damage");
+    for sample in samples().iter().cycle().take(5000) {
+        let mut dialogue = sample.in_turns();
+        for _ in 0..3 {
+            let position = stream.below(dialogue.len() as u64) as usize;
+            let at = stream.below(dialogue[position].1.len() as u64) as usize;
+            dialogue[position].1[at] = stream.draw() as u8;
+        }
+        for Call { name, .. } in observe(&[dialogue], None, stream).0 {
+            assert!(name.chars().count() <= 100 && !name.contains(char::is_control), "{name}");
+        }
     }
 }

@@ -256,7 +256,10 @@ fn each_kind_of_call_is_a_point_until_a_fault_has_hit_it() {
     let (grammar, mut knowledge) = calibrated_with(roles, "--faults lost-replies");
     let mut seen =
         Observation::without_history(grammar.base.clone().resolve().unwrap(), CaseOutcome::Valid);
-    let call = |name: &str, faults| json!({"caller": "api", "server": "db", "name": name, "count": 9, "faults": faults});
+    let call = |name: &str, faults| {
+        json!({"caller": "api", "server": "db", "name": name, "count": 9, "distinct_requests": 1,
+            "faults": faults})
+    };
     let calls = [
         call("COMMIT", json!({})),
         call("SELECT", json!({"lost-replies": 1})),

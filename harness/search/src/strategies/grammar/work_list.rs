@@ -294,7 +294,9 @@ impl WorkList {
         // The calls of a reconnection would not come again under load alone.
         let is_of_load = |it: &&Call| is_repeatable && it.count > 3 * seen.steps.len() as u64;
         let roster = LazyCell::new(|| seen.case.roster());
-        for call in seen_calls.filter(is_of_load) {
+        // A statement in the middle of a transaction has no variants.
+        let has_variants = |it: &&Call| it.distinct_requests + it.distinct_replies > 0;
+        for call in seen_calls.filter(is_of_load).filter(has_variants) {
             if calls::step_at(call, ConnectionEffect::DropReply, Replies::All, &roster).is_some() {
                 self.add_call(call, configuration);
             }

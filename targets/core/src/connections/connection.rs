@@ -1,0 +1,144 @@
+//! Reassembles one TCP connection, and pairs its replies with their requests. Pure.
+
+use super::protocols::{Class, Conversation, Event, Outcome, Request, hash};
+use super::responses::ErrorResponse;
+use std::collections::VecDeque;
+use std::net::SocketAddrV4;
+use std::sync::Arc;
+
+/// Some requests never get a reply, so older ones are forgotten.
+const UNANSWERED_MAX: usize = 256;
+
+/// What matters of a packet.
+#[derive(Clone, Copy, Debug)]
+pub struct TcpSegment<'a> {
+    pub from: SocketAddrV4,
+    pub to: SocketAddrV4,
+    pub opens: bool,
+    pub finishes: bool,
+    pub resets: bool,
+    /// Nothing if data is never sent twice.
+    pub sequence: Option<u32>,
+    pub payload: &'a [u8],
+}
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Decision {
+    #[default]
+    Pass,
+    /// Drop it, and reset both ends.
+    Reset,
+    /// Keep it until this fault ends.
+    Hold(u32),
+    /// Drop it, reset the server, and send the caller this response and the end of the stream.
+    Respond {
+        response: ErrorResponse,
+        is_from_server: bool,
+    },
+    Drop,
+}
+
+/// A request that is being sent, or its reply.
+#[derive(Clone, Debug)]
+pub(super) struct Exchange {
+    pub(super) request: Arc<Request>,
+    pub(super) request_ns: u64,
+    pub(super) reply: Option<Outcome>,
+    /// False for the reply to a request that was reported before.
+    pub(super) is_new: bool,
+    /// The size classes of the request before it and of its own, which TLS does not hide.
+    pub(super) sizes: (usize, usize),
+}
+
+impl Exchange {
+    pub(super) fn fingerprint(&self) -> u64 {
+        hash((self.request.fingerprint, self.reply))
+    }
+
+    /// A transaction is one call, which fails at its first statement or at its commit.
+    pub(super) fn is_worth_a_step(&self) -> bool {
+        self.request.class == Class::Call
+            || self.request.class == Class::Opening && self.reply.is_none()
+    }
+}
+
+#[derive(Debug, Default)]
+pub(super) struct Connection {
+    pub(super) conversation: Conversation,
+    /// The sequence numbers that follow the data of the caller and of the server.
+    next_sequences: [Option<u32>; 2],
+    unanswered: VecDeque<(u64, Exchange)>,
+    previous_size: usize,
+    /// Whether its first data is the reply to a request from before the first fault.
+    pub(super) begins_with_reply: bool,
+    pub(super) is_closed_by_caller: bool,
+    pub(super) last_seen_ns: u64,
+    pub(super) decision: Decision,
+}
+
+impl Connection {
+    /// The messages that this segment completes.
+    pub(super) fn read(
+        &mut self,
+        segment: TcpSegment<'_>,
+        is_from_server: bool,
+        now_ns: u64,
+    ) -> Vec<Exchange> {
+        let data @ [_, ..] = self.unseen_part(segment, is_from_server) else { return Vec::new() };
+        let mut events = self.conversation.read(data, is_from_server);
+        events.extend(
+            std::mem::take(&mut self.begins_with_reply).then(|| Event::Push(Request::default())),
+        );
+        events.into_iter().filter_map(|event| self.pair(event, now_ns)).collect()
+    }
+
+    fn pair(&mut self, event: Event, request_ns: u64) -> Option<Exchange> {
+        let mut begin = |request: Request, reply| {
+            let size = size_class(request.text.len());
+            let sizes = (std::mem::replace(&mut self.previous_size, size), size);
+            Exchange { request: request.into(), request_ns, reply, is_new: true, sizes }
+        };
+        Some(match event {
+            Event::Push(request) => begin(request, Some(Outcome::Data)),
+            Event::Request(number, request) => {
+                let exchange = begin(request, None);
+                self.unanswered.retain(|it| it.0 != number);
+                self.unanswered.truncate(UNANSWERED_MAX);
+                self.unanswered.push_front((number, exchange.clone()));
+                exchange
+            }
+            Event::Reply(number, outcome) => {
+                let position = self.unanswered.iter().rposition(|it| it.0 == number)?;
+                Exchange {
+                    reply: Some(outcome),
+                    is_new: false,
+                    ..self.unanswered.remove(position)?.1
+                }
+            }
+        })
+    }
+
+    /// Leaves out what TCP sends again. Segments are seen before any fault of their link, so a gap
+    /// is never filled.
+    fn unseen_part<'a>(&mut self, segment: TcpSegment<'a>, is_from_server: bool) -> &'a [u8] {
+        let TcpSegment { sequence: Some(sequence), payload: payload @ [_, ..], .. } = segment
+        else {
+            return segment.payload;
+        };
+        let next = &mut self.next_sequences[usize::from(is_from_server)];
+        let repeated = next.unwrap_or(sequence).wrapping_sub(sequence).cast_signed();
+        if repeated < 0 {
+            (self.conversation, self.unanswered) = Default::default();
+        }
+        let unseen = payload.get(usize::try_from(repeated).unwrap_or(0)..).unwrap_or_default();
+        if !unseen.is_empty() {
+            *next = Some(sequence.wrapping_add(payload.len() as u32));
+        }
+        unseen
+    }
+}
+
+/// The size of a large request says more about its values than about its kind.
+fn size_class(bytes: usize) -> usize {
+    if bytes < 128 { bytes } else { bytes.next_power_of_two() }
+}
