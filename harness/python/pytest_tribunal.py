@@ -1,6 +1,14 @@
-"""A pytest plugin that starts a Tribunal cluster for the tests that ask for one."""
+"""A pytest plugin that starts a Tribunal cluster for the tests that ask for one.
 
-import ctypes
+pytest loads it into every project of the environment, so until it is used, it relies on nothing
+that an old version of pytest or Python lacks.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import functools
+import inspect
 import json
 import os
 import shlex
@@ -10,7 +18,9 @@ import subprocess
 import sys
 import sysconfig
 import tempfile
-from collections.abc import Generator, Iterator
+import traceback
+import unittest
+from collections.abc import Callable, Generator, Iterator
 from pathlib import Path
 from typing import Any
 
@@ -19,8 +29,9 @@ import pytest
 _CONTROL = "TRIBUNAL_CONTROL"
 _MARKER = "tribunal_explore"
 _PR_SET_PDEATHSIG = 1
-_OUTCOME = pytest.StashKey[str]()
-_CLUSTER = pytest.StashKey["Cluster"]()
+_INVARIANT = "tribunal_invariant"
+_VERDICTS = "tribunal_verdicts"
+_ERROR_CHARS_MAX = 2000
 
 
 class TribunalError(Exception):
@@ -34,6 +45,7 @@ class Cluster:
         self._program = program
         self._control = control
         self._steps: list[str] = []
+        self._outcome = "skipped"
         self.report = report
         self._nodes = self._request()["nodes"]
 
@@ -84,6 +96,8 @@ class _Exploration(pytest.Item):
     needs_cluster = True
 
     def runtest(self) -> None:
+        import ctypes  # Some builds of Python lack it.
+
         directory = _project_directory(self.config)
         test = "::".join([os.path.relpath(self.path, directory), *self.nodeid.split("::")[1:]])
         arguments = _arguments(self.config, "args") + _arguments(self.config, "explore_args")
@@ -102,12 +116,16 @@ class _Exploration(pytest.Item):
             )
         if not self.needs_cluster and "the command never contacted" in result.stdout:
             pytest.skip("it passes, but never contacts the cluster")
+        if result.returncode == 2 and "any fault, the command skipped its test" in result.stdout:
+            pytest.skip("it is skipped, or expected to fail")
         if result.returncode != 0:
+            if result.returncode == 1:
+                _failures(self.config).append(f"the exploration of {self.nodeid} has a finding")
             pytest.fail(result.stdout or "the exploration could not start", pytrace=False)
         self.add_report_section("call", "Tribunal", result.stdout)
         for line in result.stdout.splitlines():
             if line.startswith("WARNING: "):
-                self.warn(pytest.PytestWarning(line.removeprefix("WARNING: ")))
+                self.warn(pytest.PytestWarning(line.split(": ", 1)[1]))
 
     def _environment(self, cache: str) -> dict[str, str]:
         # Failures under a fault are expected, and must not reach the cache of --last-failed.
@@ -118,6 +136,150 @@ class _Exploration(pytest.Item):
 
     def reportinfo(self) -> tuple[Path, int, str]:
         return self.path, 0, f"exploration of {self.name}"
+
+
+class _ExploredTest:
+    """Announces the body of the one test of this process, and repeats it when it is told to."""
+
+    def __init__(self, control: str) -> None:
+        # The test may patch both.
+        self._start = functools.partial(subprocess.Popen, env=dict(os.environ))
+        self._program = str(Path(control).with_name("tribunal"))
+        self._invariant: Callable[[], object] | None = None
+        self._order: str | None = None
+        self._is_running = self._has_failed_part = False
+        self._has_body_passed = self._has_failed_teardown = False
+
+    @pytest.hookimpl(tryfirst=True)
+    def pytest_runtest_protocol(self, item: Any) -> bool:
+        from _pytest.runner import runtestprotocol
+
+        while True:
+            self._order = None
+            # With the module as the next item, the fixtures of the module and the session stay.
+            runtestprotocol(item, nextitem=item.getparent(pytest.Module))
+            if self._order != "repeat":
+                try:
+                    item.session._setupstate.teardown_exact(None)
+                except (Exception, pytest.fail.Exception):  # noqa: BLE001
+                    traceback.print_exc()  # A fixture's connection may be broken.
+                    self._has_failed_teardown = True
+            if self._order in (None, "continue"):
+                return True
+
+    @pytest.hookimpl(hookwrapper=True, trylast=True)
+    def pytest_runtest_call(self, item: Any) -> Iterator[None]:
+        self._invariant = item.funcargs.get(_INVARIANT)
+        # unittest's setUp and tearDown are part of this phase.
+        if item.cls is not None and issubclass(item.cls, unittest.TestCase):
+            # pytest calls the first, and pytest-django the second.
+            attributes = vars(item._testcase)
+            item.obj = attributes[item.name] = self._announcing(item.obj)
+        else:
+            attributes = {}
+            self._begin()
+        self._is_running, self._has_failed_part = True, False
+        yield
+        self._is_running = False
+        attributes.pop(item.name, None)
+
+    @pytest.hookimpl(hookwrapper=True, tryfirst=True)
+    def pytest_runtest_makereport(self) -> Generator[None, Any, None]:
+        report = (yield).get_result()
+        is_end = report.when == "call" or (report.when == "setup" and report.failed)
+        if self._is_running:  # It is the report of a subtest.
+            self._has_failed_part |= report.failed
+        elif is_end and self._order is None:
+            self._end(report.passed)
+        elif report.when == "teardown" or self._has_body_passed:
+            self._has_failed_teardown |= not report.passed
+
+    def _announcing(self, method: Any) -> Callable[[], object]:
+        def run() -> None:
+            with self._body():
+                method()
+
+        async def run_async() -> None:
+            with self._body():
+                await method()
+
+        return functools.wraps(method)(run_async if inspect.iscoroutinefunction(method) else run)
+
+    @contextlib.contextmanager
+    def _body(self) -> Iterator[None]:
+        self._begin()
+        self._has_body_passed = False
+        try:
+            yield
+            self._has_body_passed = True
+        finally:
+            self._end(self._has_body_passed)
+
+    def _begin(self) -> None:
+        self._announce(
+            "begins",
+            can_repeat=True,
+            has_invariant=self._invariant is not None,
+            follows_failed_teardown=self._has_failed_teardown,
+        )
+
+    def _end(self, has_passed: bool) -> None:
+        self._order = self._announce("ended", has_passed=has_passed and not self._has_failed_part)
+        while self._order == "check":
+            try:
+                self._check_invariant()
+            except (Exception, pytest.fail.Exception) as error:  # noqa: BLE001
+                text = f"{type(error).__name__}: {error}"[:_ERROR_CHARS_MAX]
+                text = text.encode(errors="replace").decode()
+                is_violation = isinstance(error, (AssertionError, pytest.fail.Exception))
+                self._order = self._announce("checked", error=text, is_violation=is_violation)
+            else:
+                self._order = self._announce("checked", is_violation=False)
+
+    def _check_invariant(self) -> None:
+        if not callable(self._invariant) or inspect.iscoroutinefunction(self._invariant):
+            raise TypeError(f"the fixture {_INVARIANT} has to return a function that is not async")
+        if self._invariant() is False:
+            raise AssertionError("it returned False")
+
+    def _announce(self, kind: str, **fields: object) -> str:
+        command = [self._program, "do", "--announce", json.dumps({kind: fields})]
+        output, _ = self._start(command, stdout=subprocess.PIPE).communicate()
+        return str(json.loads(output)["next"])
+
+
+class _Verdicts:
+    """Carries failures to the exit status. As errors of a test, `xfail` or a rerun hides them."""
+
+    def __init__(self) -> None:
+        self.failures: list[str] = []
+
+    @pytest.hookimpl(optionalhook=True)
+    def pytest_testnodedown(self, node: Any) -> None:
+        self.failures += getattr(node, "workeroutput", {}).get(_VERDICTS, [])
+
+    @pytest.hookimpl(trylast=True)
+    def pytest_sessionfinish(self, session: pytest.Session) -> None:
+        if self.failures:
+            getattr(session.config, "workeroutput", {})[_VERDICTS] = self.failures
+            session.exitstatus = session.exitstatus or 1
+
+    def pytest_terminal_summary(self, terminalreporter: Any) -> None:
+        if self.failures:
+            terminalreporter.section("Tribunal", red=True)
+            terminalreporter.write_line("\n".join(self.failures))
+
+
+def _failures(config: pytest.Config) -> list[str]:
+    verdicts = config.pluginmanager.get_plugin(_VERDICTS)
+    assert isinstance(verdicts, _Verdicts)
+    return verdicts.failures
+
+
+def _lift_timeout(item: pytest.Item) -> None:
+    """An exploration has its own limits, and keeps a test waiting during its checks."""
+    if item.config.pluginmanager.hasplugin("timeout"):
+        item.add_marker(pytest.mark.timeout(0), append=False)
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
@@ -133,6 +295,7 @@ def pytest_addoption(parser: pytest.Parser) -> None:
 
 def pytest_configure(config: pytest.Config) -> None:
     config.addinivalue_line("markers", f"{_MARKER}: fail each call that this test causes, in turn")
+    config.pluginmanager.register(_Verdicts(), _VERDICTS)
     for name in ("args", "explore_args"):
         _arguments(config, name)
 
@@ -144,11 +307,29 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
     for index, test in enumerate(items):
         is_marked = test.get_closest_marker(_MARKER) is not None
         if test.parent and (is_marked or config.getoption(_MARKER)):
+            if not hasattr(pytest, "version_tuple"):
+                raise pytest.UsageError("an exploration needs pytest 7 or later")
             exploration = _Exploration.from_parent(test.parent, name=test.name)
             exploration.own_markers = test.own_markers
+            _lift_timeout(exploration)
             has_fixture = "tribunal_cluster" in getattr(test, "fixturenames", [])
             exploration.needs_cluster = is_marked or has_fixture
             items[index] = exploration
+
+
+def pytest_collection_finish(session: pytest.Session) -> None:
+    is_explored = os.environ.get("TRIBUNAL_EXPLORING") and hasattr(pytest, "version_tuple")
+    if is_explored and len(session.items) == 1 and isinstance(session.items[0], pytest.Function):
+        test = session.items[0]
+        _lift_timeout(test)
+        if _INVARIANT not in test.fixturenames and _has_fixture(test, _INVARIANT):
+            test.fixturenames.append(_INVARIANT)
+        session.config.pluginmanager.register(_ExploredTest(os.environ[_CONTROL]))
+
+
+def _has_fixture(test: Any, name: str) -> bool:
+    place = test if pytest.version_tuple >= (8, 1) else test.nodeid
+    return bool(test.session._fixturemanager.getfixturedefs(name, place))
 
 
 def pytest_sessionfinish(session: pytest.Session) -> None:
@@ -201,57 +382,65 @@ def _describe_failures(run: dict[str, Any]) -> list[str]:
 def tribunal_cluster(request: pytest.FixtureRequest) -> Iterator[Cluster]:
     """The cluster of this process, for fixtures that outlive a test."""
     __tracebackhide__ = True
-    if control := os.environ.get(_CONTROL):
+    control = os.environ.get(_CONTROL)
+    if control:
         directory = Path(control).parent
         yield Cluster(str(directory / "tribunal"), control, directory.with_name("report.html"))
         return
     config, program = request.config, _find_program()
     # The cluster ends when its input closes, which also happens if this process is killed.
-    with (
-        tempfile.TemporaryFile("w+") as errors,
-        subprocess.Popen(
+    with contextlib.ExitStack() as stack:
+        errors = stack.enter_context(tempfile.TemporaryFile("w+"))
+        up = subprocess.Popen(
             [program, "up", "--json", *_arguments(config, "args")],
             cwd=_project_directory(config),
             stdin=subprocess.PIPE,
             stdout=subprocess.PIPE,
             stderr=errors,
             text=True,
-        ) as up,
-    ):
+        )
+        stack.enter_context(up)
         assert up.stdin is not None and up.stdout is not None
         line, report = up.stdout.readline(), None
-        if "environment" in (announced := _parse(line)):
+        announced = _parse(line)
+        if "environment" in announced:
             line, report = "", Path(announced["report"])
             yield Cluster(program, announced["environment"][_CONTROL], report)
         up.stdin.close()
-        failures = _describe_failures(_parse(line + up.stdout.read()))
-        # A failed test fails the run too, and has been reported already.
-        if up.wait() != 0 and not (report and request.session.testsfailed):
-            errors.seek(0)
-            lines = [*failures, errors.read().strip(), f"report: {report}" if report else ""]
-            pytest.fail("\n".join(filter(None, lines)), pytrace=False)
+        run = _parse(line + up.stdout.read())
+        if up.wait() == 0:
+            return
+        errors.seek(0)
+        link = f"report: {report}" if report else ""
+        text = "\n".join(filter(None, [*_describe_failures(run), errors.read().strip(), link]))
+        # A failed test fails the run too, but pytest has reported it, and may run it again.
+        checks = {(it["checker"], it["verdict"]) for it in run.get("judgements", [])}
+        if {it for it in checks if it[1] != "valid"} != {("exec", "invalid")}:
+            _failures(config).append(text)
+        if not (report and request.session.testsfailed):
+            pytest.fail(text, pytrace=False)
 
 
 @pytest.fixture
 def tribunal(request: pytest.FixtureRequest, tribunal_cluster: Cluster) -> Iterator[Cluster]:
     """The cluster, which is healed after the test."""
     test = f"--test={request.node.nodeid}"
-    request.node.stash[_CLUSTER] = tribunal_cluster
+    request.node._tribunal_cluster = tribunal_cluster
+    tribunal_cluster._outcome = "skipped"
     tribunal_cluster._steps.clear()
     tribunal_cluster._request(test)
     yield tribunal_cluster
-    outcome = request.node.stash.get(_OUTCOME, "skipped")
-    tribunal_cluster._request("heal", test, f"--result={outcome}")
+    tribunal_cluster._request("heal", test, f"--result={tribunal_cluster._outcome}")
 
 
 @pytest.hookimpl(hookwrapper=True, tryfirst=True)
 def pytest_runtest_makereport(item: pytest.Item) -> Generator[None, Any, None]:
     report = (yield).get_result()
-    cluster = item.stash.get(_CLUSTER, None)
+    cluster = getattr(item, "_tribunal_cluster", None)
     if cluster is None:
         return
     if report.when == "call":
-        item.stash[_OUTCOME] = report.outcome
+        cluster._outcome = report.outcome
     if report.failed:
         steps = "; ".join(cluster._steps) or "none"
         report.sections.append(("Tribunal", f"steps: {steps}\nreport: {cluster.report}"))

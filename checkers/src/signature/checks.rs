@@ -77,8 +77,9 @@ pub fn violations(
     let named = match (check, &**evidence) {
         (_, Evidence::Anomalies(found)) => isolation_anomalies(found),
         (watch::CHECKER, _) => watch::by_kind(history, reads_are_current),
-        (effects::CHECKER, _) if AttemptResult::all_in(history).next().is_some() => {
-            vec![("duplicated".to_owned(), whole())]
+        (effects::CHECKER, _) if let Some((_, attempt)) = AttemptResult::all_in(history).last() => {
+            let violation = attempt.effects.and_then(|it| it.ok()?.violation());
+            Vec::from_iter(violation.map(|(kind, _)| (kind.to_owned(), whole())))
         }
         (effects::CHECKER, _) => effects::by_kind(history),
         (verify::CHECKER, _) => verify::by_name(history),

@@ -48,11 +48,19 @@ impl TestCase {
             && roles.any(|it| it.publish.is_some())
     }
 
-    /// The `[effects]` that this run lists. A test command can be checked only for duplicates.
+    /// The `[effects]` that this run lists. Without a baseline, a test command can be checked only
+    /// for duplicates.
     pub fn checked_effects(&self) -> Option<&'static Effects> {
         let effects = self.system.configuration?.description.effects.as_ref()?;
         let allows_duplicates = Guarantee::AtLeastOnce.is_sole_count(&effects.expect);
-        (!self.is_exec() || self.spec.attempt.is_some() && !allows_duplicates).then_some(effects)
+        let is_explored =
+            self.spec.baseline.is_some() || self.spec.attempt.is_some() && !allows_duplicates;
+        (!self.is_exec() || is_explored).then_some(effects)
+    }
+
+    /// Whether its scenario begins only when the command announces the body of its test.
+    pub fn awaits_test_body(&self) -> bool {
+        self.spec.baseline.is_some_and(|it| it.has_body)
     }
 
     /// What the system's own client can ask, even if a command replaces the workload.

@@ -4,7 +4,7 @@ use harness_case::cli::exec::DoFlags;
 use harness_config::exit::{Ending, Failure};
 use harness_config::terminal::output::{say_json, tell};
 use harness_config::terminal::shell;
-use harness_control::{Reply, Request, Socket, StepError, VARIABLE};
+use harness_control::{Announcement, Reply, Request, Socket, StepError, VARIABLE};
 use harness_run::runner::event_loop;
 use std::path::Path;
 
@@ -28,19 +28,41 @@ fn find_socket(store: &Path) -> Result<Socket, Failure> {
     }
 }
 
+fn send(store: &Path, request: &Request) -> Result<Reply, Failure> {
+    let socket = find_socket(store)?;
+    let reply = event_loop()?.block_on(async { socket.open(request).await?.receive().await });
+    reply.map_err(|error| {
+        Failure::ControlLost(format!("cannot reach the cluster, whose run may have ended: {error}"))
+    })
+}
+
 pub(super) fn do_steps(flags: DoFlags) -> Result<Ending, Failure> {
-    let DoFlags { steps, test, result, json, store } = flags;
+    let DoFlags { steps, test, result, body, announce, json, store } = flags;
+    if let Some(text) = announce {
+        let announcement = serde_json::from_str(&text)
+            .map_err(|error| Failure::Usage(format!("--announce: {error}")))?;
+        say_json(&send(&store.store, &Request::Announce(announcement))?.status);
+        return Ok(Ending::Valid);
+    } else if let Some(moment) = body {
+        let announcement = match &*moment {
+            "begins" => Announcement::Begins {
+                can_repeat: false,
+                has_invariant: false,
+                follows_failed_teardown: false,
+            },
+            end => Announcement::Ended { has_passed: end == "passed" },
+        };
+        // The same test also runs without Tribunal.
+        if std::env::var_os(VARIABLE).is_some_and(|path| !path.is_empty()) {
+            send(&store.store, &Request::Announce(announcement))?;
+        }
+        return Ok(Ending::Valid);
+    }
     let sequential_caller = Some(std::os::unix::process::parent_id()).filter(|parent| {
         std::fs::read_dir(format!("/proc/{parent}/task")).is_ok_and(|threads| threads.count() == 1)
     });
-    let (socket, request) = (
-        find_socket(&store.store)?,
-        Request::Do { steps: steps.join(" "), test, result, sequential_caller },
-    );
-    let reply = event_loop()?.block_on(async { socket.open(&request).await?.receive().await });
-    let Reply { error, mut status } = reply.map_err(|error| {
-        Failure::ControlLost(format!("cannot reach the cluster, whose run may have ended: {error}"))
-    })?;
+    let request = Request::Do { steps: steps.join(" "), test, result, sequential_caller };
+    let Reply { error, mut status } = send(&store.store, &request)?;
     if json {
         status["error"] = error.as_ref().map(ToString::to_string).into();
         say_json(&status);

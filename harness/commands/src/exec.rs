@@ -68,16 +68,12 @@ fn explore(ExecFlags { mut given, words, exploration }: ExecFlags) -> Result<End
         pins: Default::default(),
         store: StoreArgs { store: draft.spec.store.clone() },
     };
-    let settings = Settings::of_exploration(
-        draft,
-        PartialSpec { faults, ..given },
-        exploration.known.as_deref(),
-    )?;
+    let settings = Settings::of_exploration(draft, PartialSpec { faults, ..given }, &exploration)?;
     hunt::search(&args, &HuntFlags::default(), &settings)
 }
 
 fn load(
-    ExecFlags { given, words, exploration: ExploreFlags { attempt, .. } }: ExecFlags,
+    ExecFlags { given, words, exploration: ExploreFlags { attempt, baseline, .. } }: ExecFlags,
     command: &str,
     time_limit: Duration,
 ) -> Result<CaseDraft, Failure> {
@@ -96,6 +92,7 @@ fn load(
     let defaults = PartialSpec {
         command: Some(words),
         attempt: Some(attempt),
+        baseline: Some(baseline),
         faults: Some(vec!["none".to_owned()]),
         time: Some(time_limit),
         settle: Some(SETTLE),

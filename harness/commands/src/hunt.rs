@@ -2,6 +2,7 @@
 
 use checkers_core::reason::Reason;
 use harness_case::backends::Selection;
+use harness_case::cli::exec::ExploreFlags;
 use harness_case::cli::hunt::{HuntArgs, HuntFlags};
 use harness_case::cli::invocation::{Action, Invocation};
 use harness_case::{CaseDraft, TestCase, random_seed};
@@ -328,13 +329,13 @@ impl Settings {
     pub(super) fn of_exploration(
         draft: CaseDraft,
         given: PartialSpec,
-        known: Option<&Path>,
+        ExploreFlags { known, calls, .. }: &ExploreFlags,
     ) -> Result<Self, Failure> {
         let (base, system) = (draft.clone().resolve()?, draft.system);
         let values = given.faults.clone().unwrap_or(vec![nemesis::registry::DEFAULT.to_owned()]);
         let refuse = |error| Failure::Usage(format!("--faults {}: {error}", values.join(",")));
         let faults = base.roster().select_faults(&values).map_err(refuse)?;
-        let mut known = read_known(known, system)?;
+        let mut known = read_known(known.as_deref(), system)?;
         // Earlier releases stored a test with its secrets masked.
         let masked =
             base.spec.command.iter().map(|it| targets_core::secrets::mask(it).into_owned());
@@ -344,7 +345,7 @@ impl Settings {
             given,
             base,
             checksum: system.configuration.map(SystemConfig::fingerprint).unwrap_or_default(),
-            strategy: Box::new(Explorer { base: draft, faults }),
+            strategy: Box::new(Explorer { base: draft, faults, calls: calls.clone() }),
             stops_on_violation: false,
             cases_max: u64::MAX,
             known,

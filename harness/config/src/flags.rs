@@ -78,7 +78,14 @@ impl PartialSpec {
             }
             _ => (flags, None),
         };
-        Ok(Self { command: Some(command.to_vec()), attempt: Some(attempt), ..Self::parse(flags)? })
+        let (flags, baseline) = match flags {
+            [flags @ .., flag, text] if flag == "--baseline" => {
+                (flags, Some(Some(text.parse().map_err(Failure::Usage)?)))
+            }
+            _ => (flags, None),
+        };
+        let (command, attempt) = (Some(command.to_vec()), Some(attempt));
+        Ok(Self { command, attempt, baseline, ..Self::parse(flags)? })
     }
 
     /// Moves the values of `--set` that are no options of a target or a workload to their settings.
@@ -167,7 +174,8 @@ impl CaseSpec {
     pub fn command_words(&self) -> Vec<String> {
         let mode = self.attempt.and_then(|it| it.to_possible_value());
         let flags = mode.iter().flat_map(|it| ["--attempt", it.get_name()]).chain(["--"]);
-        flags.map(String::from).chain(self.command.iter().cloned()).collect()
+        let baseline = self.baseline.iter().flat_map(|it| ["--baseline".into(), it.to_string()]);
+        baseline.chain(flags.map(String::from)).chain(self.command.iter().cloned()).collect()
     }
 
     /// Each flag with a value for each time that it is given; a switch has an empty one.

@@ -3,8 +3,8 @@
 use super::branch::Branch;
 use super::checks::{self, CheckSetting};
 use super::values::{
-    AttemptMode, Fabric, StopOn, clients, count_range, duration, mix, node_count, size_range,
-    us_range,
+    AttemptMode, Baseline, Fabric, StopOn, clients, count_range, duration, mix, node_count,
+    size_range, us_range,
 };
 use crate::exit::Failure;
 use crate::terminal::Progress;
@@ -123,6 +123,10 @@ settings! {
     #[arg(skip)]
     #[serde(skip_serializing_if = "Option::is_none")]
     attempt: Option<AttemptMode>,
+    /// The attempts that earlier releases have stored have none.
+    #[arg(skip)]
+    #[serde(skip_serializing_if = "Option::is_none")]
+    baseline: Option<Baseline>,
 
     /// Total number of concurrent clients
     #[arg(long, default_value_t = 10, value_parser = clients)]

@@ -166,3 +166,42 @@ pub enum AttemptMode {
     /// Run it again until it passes, knowing that it leaves no data that makes it fail
     Confirm,
 }
+
+/// What the runs without a fault have shown. An attempt of an exploration is held to that.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Baseline {
+    /// Whether the command announces the body of its test.
+    pub has_body: bool,
+    /// Whether that body can pass again in the same process.
+    pub repeats_body: bool,
+    /// How many distinct values the test adds to the listing of effects.
+    pub effects: u64,
+    /// How many writing calls the test makes, if the service answers each with 201, 202 or 204.
+    pub accepted_writes: u64,
+}
+
+impl std::fmt::Display for Baseline {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        let body = if self.has_body { "body," } else { "" };
+        let repeats = if self.repeats_body { "repeats," } else { "" };
+        write!(f, "{body}{repeats}effects={},accepted={}", self.effects, self.accepted_writes)
+    }
+}
+
+impl std::str::FromStr for Baseline {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<Self, String> {
+        let mut baseline = Self::default();
+        for part in text.split(',') {
+            match (part, part.split_once('=').map(|(name, count)| (name, count.parse()))) {
+                ("body", _) => baseline.has_body = true,
+                ("repeats", _) => baseline.repeats_body = true,
+                (_, Some(("effects", Ok(count)))) => baseline.effects = count,
+                (_, Some(("accepted", Ok(count)))) => baseline.accepted_writes = count,
+                _ => return Err("expected a baseline such as body,repeats,effects=1".to_owned()),
+            }
+        }
+        Ok(baseline)
+    }
+}

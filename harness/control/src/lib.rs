@@ -54,6 +54,28 @@ pub enum Request {
         /// The process that has run `do`, if it has only one thread. Its tests cannot overlap.
         sequential_caller: Option<u32>,
     },
+    /// Answered with a [`Reply`] that holds a [`BodyOrder`], for which the test waits.
+    Announce(Announcement),
+}
+
+/// What a test tells an exploration about its body.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Announcement {
+    Begins { can_repeat: bool, has_invariant: bool, follows_failed_teardown: bool },
+    Ended { has_passed: bool },
+    Checked { error: Option<String>, is_violation: bool },
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum BodyOrder {
+    Continue,
+    /// Evaluate the test's invariant.
+    Check,
+    /// Run the test again, and keep the fixtures that outlive it.
+    Repeat,
+    RepeatWithNewFixtures,
 }
 
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]

@@ -118,14 +118,26 @@ pub fn start_with(
     for spare in &spares {
         environment.set_up_spare(*spare).map_err(|error| Failure::SetUp(error.to_string()))?;
     }
-    for mut group in order.filter(|groups| groups.len() > 1).unwrap_or(vec![all]) {
-        group.retain(|it| !spares.contains(it));
-        for started in environment.start_together(&group) {
-            started.map_err(|error| Failure::SetUp(error.to_string()))?;
+    let order = order.filter(|groups| groups.len() > 1).unwrap_or(vec![all]);
+    let file = case.system.configuration.map(|it| &it.description);
+    let late = file.map(|it| it.nodes_after_setup(&it.topology(nodes))).unwrap_or_default();
+    let mut start_nodes = |is_late: bool| {
+        for mut group in order.clone() {
+            group.retain(|it| !spares.contains(it) && late.contains(it) == is_late);
+            if group.is_empty() {
+                continue;
+            }
+            for started in environment.start_together(&group) {
+                started.map_err(|error| Failure::SetUp(error.to_string()))?;
+            }
+            news.extend(await_cluster(&mut environment, (&group, elects), case, run, interrupted)?);
         }
-        news.extend(await_cluster(&mut environment, (&group, elects), case, run, interrupted)?);
-    }
-    steps.iter().try_for_each(|steps| steps.set_up(case, run, interrupted))?;
+        Ok(())
+    };
+    start_nodes(false)?;
+    steps
+        .iter()
+        .try_for_each(|steps| steps.set_up(case, run, interrupted, || start_nodes(true)))?;
     super::runner::disks::sync_setup(case, &mut environment)?;
     for (step, function) in case.scenarios().iter().flat_map(nemesis::scenario::Scenario::functions)
     {

@@ -77,14 +77,20 @@ impl ClusterSteps {
         Ok(())
     }
 
-    /// Sets the cluster up, waits until it is ready, and begins to look for its leader.
+    /// Sets the cluster up, starts the nodes that need that, waits until it is ready, and begins to
+    /// look for its leader.
     pub(crate) fn set_up(
         &self,
         case: &TestCase,
         run: &RunDir,
         interrupted: &dyn Fn() -> bool,
+        start_late_nodes: impl FnOnce() -> Result<(), Failure>,
     ) -> Result<(), Failure> {
-        if let Err(error) = self.operator.set_up(interrupted)
+        let result = self.operator.run_setup_steps(interrupted);
+        if result.is_ok() {
+            start_late_nodes().inspect_err(|_| drop(self.tear_down()))?;
+        }
+        if let Err(error) = result.and_then(|()| self.operator.await_readiness(interrupted))
             && !interrupted()
         {
             let left: String = self.tear_down().iter().flat_map(|it| ["\n", it]).collect();

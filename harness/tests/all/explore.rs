@@ -208,3 +208,39 @@ fn a_secret_in_a_call_or_an_argument_runs_again_and_is_not_stored() {
         Command::new("grep").args(["-rl", "sesame", "store"]).current_dir(&system.0).output();
     assert_eq!(said(&leaks.unwrap()), "");
 }
+
+#[test]
+fn an_announced_body_is_checked_before_its_teardown() {
+    let Some(system) = checkout() else { return };
+    let body = format!(
+        "tribunal do --body begins\n({ORDER}) && end=passed || end=failed\ntribunal do --body $end"
+    );
+    let script = format!("redis-cli -h db incr fixture\n{body}\nredis-cli -h db flushall");
+    let flags = "--set vary.bug=dual-write --faults reset-connections --calls RPUSH";
+    let text = explore(&system, flags, &script, (1, &["verify failed", "exploring 1 step"]));
+    assert!(!text.contains("INCR") && !text.contains("FLUSHALL"), "{text}");
+    let twice = format!("{body}\nredis-cli -h db incr runs\n{body}");
+    explore(&system, "--faults lost-replies --calls INCR", &twice, (0, &["1 of 1 step"]));
+}
+
+#[test]
+fn a_role_can_wait_for_the_setup() {
+    let Some(system) = checkout() else { return };
+    let late =
+        "[roles.late]\nstart = 'sh -ec \"test -e migrated; exec sleep 1000\"'\nclients = false";
+    for (keys, on, code) in [
+        ("", "api", 0),
+        ("supervised = false\nafter = 'setup'", "api", 0),
+        ("after = 'setup'", "late", 64),
+    ] {
+        let file = format!(
+            "system.name = 'late'\n[roles.api]\nstart = 'redis-server --dir {{data}}'\nport = 6379\n{late}\n{keys}\n\
+             [cluster.setup]\nrun = 'sh -c \"sleep 1; touch migrated\"'\non = '{on}'"
+        );
+        system.write("tribunal.toml", &file);
+        system.write("test.sh", "redis-cli -h api ping; sleep 1");
+        let (actual, text) = tribunal(system.0.path(), &words("exec -- sh test.sh"));
+        assert_eq!(actual, code, "{keys}: {text}");
+        assert_eq!(std::fs::remove_file(system.0.path().join("migrated")).is_ok(), code == 0);
+    }
+}

@@ -69,6 +69,7 @@ mod slow {
     mod report_in_browser;
     mod run_checks;
     mod s3;
+    mod sabotaged_tests;
     mod scenarios;
     mod secrets;
     pub(crate) mod services;

@@ -99,6 +99,12 @@ impl Cluster<'_> {
         WorkerActivity { before_faults, recent: self.take_worker_calls(), are_all_running }
     }
 
+    pub(crate) fn restart_counting_calls(&mut self) {
+        if let CallCount::Running = self.calls.count {
+            self.roster.observe_calls(&mut self.environment);
+        }
+    }
+
     pub(crate) fn end_counting_calls(&mut self) {
         if let CallCount::Running = self.calls.count {
             let hits = self.environment.end_interception(OBSERVER_ID);

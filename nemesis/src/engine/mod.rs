@@ -228,6 +228,11 @@ impl<E: Environment> Engine<E> {
     }
 
     #[doc(hidden)]
+    pub fn restart_counting_calls(&mut self) {
+        self.cluster_mut().restart_counting_calls();
+    }
+
+    #[doc(hidden)]
     pub fn end_counting_calls(&mut self) {
         self.cluster_mut().end_counting_calls();
     }

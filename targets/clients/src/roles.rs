@@ -37,7 +37,7 @@ pub struct Role {
     pub clients: Option<bool>,
     /// Whether faults may choose its nodes; true by default.
     pub faults: Option<bool>,
-    /// The roles that are ready before its first start.
+    /// The roles that are ready before its first start, and `setup` for `[cluster] setup`.
     #[serde(deserialize_with = "one_or_several", skip_serializing_if = "Vec::is_empty")]
     pub after: Vec<String>,
     /// Whether it is restarted when it exits, and may exit during faults; by default a worker is.
@@ -191,6 +191,11 @@ impl Topology {
                     node.label.port.or(*port)
                 };
             }
+        }
+        // An application that runs in the process of its test has only stores.
+        if !nodes.iter().any(|it| it.role.serves_clients()) {
+            let stores = nodes.iter_mut().filter(|it| it.role.port.is_some() && !it.role.mock);
+            stores.for_each(|it| it.role.clients = Some(true));
         }
         nodes.shared_sort_by_key(|node| (!node.is_proxy, !node.role.serves_clients()));
         Self { nodes }

@@ -24,6 +24,9 @@ pub struct Effects {
     /// A JSON Pointer to the URL of the next page.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) next: Option<String>,
+    /// Whether a response without a reference to a next page has all values.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub(super) complete: bool,
     #[serde(skip_serializing_if = "Option::is_none")]
     separate: Option<bool>,
     /// Whether values that no client has submitted may appear during a run.

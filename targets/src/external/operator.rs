@@ -112,13 +112,28 @@ impl Operator {
     /// # Errors
     /// The first step that fails, or the check that still does after its timeout.
     pub fn set_up(&self, interrupted: &dyn Fn() -> bool) -> Result<(), StepError> {
-        let cluster = &self.config.description.cluster;
-        for (step, node) in self.on_their_nodes(&cluster.setup) {
+        self.run_setup_steps(interrupted).and_then(|()| self.await_readiness(interrupted))
+    }
+
+    #[doc(hidden)]
+    pub fn run_setup_steps(&self, interrupted: &dyn Fn() -> bool) -> Result<(), StepError> {
+        let file = &self.config.description;
+        let late = file.nodes_after_setup(&self.topology);
+        for (step, node) in self.on_their_nodes(&file.cluster.setup) {
+            let started = [node]
+                .into_iter()
+                .chain(self.topology.start_order().concat())
+                .find(|it| !late.contains(it));
             if !interrupted() {
-                self.run_logged(step, node, interrupted)?;
+                self.run_logged(step, started.unwrap_or(node), interrupted)?;
             }
         }
-        for (step, node) in self.on_their_nodes(&cluster.ready) {
+        Ok(())
+    }
+
+    #[doc(hidden)]
+    pub fn await_readiness(&self, interrupted: &dyn Fn() -> bool) -> Result<(), StepError> {
+        for (step, node) in self.on_their_nodes(&self.config.description.cluster.ready) {
             let (began, timeout) = (Instant::now(), Timeout::or_default(step.timeout));
             while let Err(error) = self.run(step, node, timeout.min(ATTEMPT_MAX), interrupted) {
                 if interrupted() {

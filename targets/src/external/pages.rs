@@ -6,7 +6,8 @@ use targets_clients::drivers::Page;
 
 /// A line of a listing that keeps a missing value from counting as lost.
 #[doc(hidden)]
-pub const PARTIAL_LISTING: &str = "there is a further page; set `next` in [effects]";
+pub const PARTIAL_LISTING: &str =
+    "the listing may have a further page; set `next` or `complete = true` in [effects]";
 
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
 pub(super) enum PageError {
@@ -19,7 +20,11 @@ pub(super) enum PageError {
 }
 
 /// The values of one page, one on each line, and the reference to the next page.
-pub(super) fn read(effects: &Effects, page: Page) -> Result<(String, Option<String>), PageError> {
+pub(super) fn read(
+    effects: &Effects,
+    page: Page,
+    is_first: bool,
+) -> Result<(String, Option<String>), PageError> {
     let linked = next_link(&page.links);
     if effects.pointer.is_none() && effects.next.is_none() {
         return Ok((page.text + "\n", linked));
@@ -27,12 +32,15 @@ pub(super) fn read(effects: &Effects, page: Page) -> Result<(String, Option<Stri
     let (document, other_text) = find_json(&page.text).ok_or(PageError::NotJson)?;
     let (mut values, pointer) = (Vec::new(), effects.pointer.as_deref().unwrap_or_default());
     select(&document, pointer, &mut values).ok_or_else(|| PageError::NoMember(pointer.into()))?;
-    let next = match effects.next.as_ref().and_then(|it| document.pointer(it)) {
+    let reference = effects.next.as_ref().and_then(|it| document.pointer(it));
+    let next = match reference {
         Some(Value::String(url)) => Some(url.clone()).filter(|it| !it.is_empty()),
         Some(Value::Null) | None => linked,
         Some(_) => return Err(PageError::NotUrl),
     };
-    let partial = (next.is_none() && announces_more(&document)).then(|| PARTIAL_LISTING.to_owned());
+    let is_understood = effects.complete || !is_first || reference.is_some() || next.is_some();
+    let partial = (!is_understood && has_other_members(&document, pointer))
+        .then(|| PARTIAL_LISTING.to_owned());
     let lines = values.into_iter().map(Value::to_string).chain(partial).chain([other_text]);
     Ok((lines.map(|line| line + "\n").collect(), next))
 }
@@ -85,13 +93,12 @@ fn select<'a>(value: &'a Value, pointer: &str, found: &mut Vec<&'a Value>) -> Op
     }
 }
 
-/// Whether a member such as `next_cursor` or `has_more` is set.
-fn announces_more(document: &Value) -> bool {
-    document.as_object().into_iter().flatten().any(|(name, value)| {
-        let name = name.to_ascii_lowercase();
-        let is_set = !value.is_null() && *value != false && *value != "" && *value != 0;
-        is_set && (name.contains("next") || name.contains("more")) || announces_more(value)
-    })
+/// Whether the objects around the values have anything else, which could announce a further page.
+fn has_other_members(document: &Value, pointer: &str) -> bool {
+    let around = pointer
+        .match_indices('/')
+        .map_while(|(at, _)| document.pointer(&pointer[..at])?.as_object());
+    around.into_iter().any(|members| members.values().filter(|it| !it.is_null()).count() > 1)
 }
 
 #[cfg(test)]
@@ -101,7 +108,7 @@ mod tests {
 
     fn lines(effects: Value, text: &str, links: &str) -> Result<String, PageError> {
         let page = Page { text: text.to_owned(), links: links.to_owned() };
-        let (values, next) = read(&from_value(effects).unwrap(), page)?;
+        let (values, next) = read(&from_value(effects).unwrap(), page, true)?;
         Ok(Vec::from_iter(values.split_whitespace().chain(next.as_deref())).join(" "))
     }
 
@@ -113,11 +120,12 @@ mod tests {
             (json!({}), "[1]", r#"</a>; rel=prev; title="next""#, "[1]"),
             (ids(), r#"{"data": [{"id": 1}, {"id": "2"}], "next": "?p=2"}"#, "", "1 \"2\" ?p=2"),
             (ids(), "[old]\n{\"data\": null, \"next\": null}", "", "[old]"),
-            (json!({"pointer": "/ids"}), r#"{"ids": [1, 2], "has_more": false}"#, "", "1 2"),
+            (json!({"pointer": "/ids"}), r#"{"ids": [1, 2], "cursor": null}"#, "", "1 2"),
+            (json!({"pointer": "/ids", "complete": true}), r#"{"ids": [1], "ok": 1}"#, "", "1"),
         ] {
             assert_eq!(lines(effects, text, links).as_deref(), Ok(expected));
         }
-        let partial = lines(ids(), r#"{"data": [], "meta": {"nextCursor": "x"}}"#, "");
+        let partial = lines(ids(), r#"{"data": [], "last": false}"#, "");
         assert!(partial.unwrap().contains("further page"));
         assert_eq!(lines(ids(), "1", ""), Err(PageError::NotJson));
         assert!(matches!(lines(ids(), r#"{"data": [{}]}"#, ""), Err(PageError::NoMember(_))));

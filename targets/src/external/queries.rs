@@ -107,7 +107,8 @@ impl Operator {
             if page.text.len() + LIMIT_MARGIN_BYTES > limit {
                 return Err(too_long(limit));
             }
-            let (lines, next) = pages::read(format, page).map_err(|error| fail(&error))?;
+            let (lines, next) =
+                pages::read(format, page, requested.is_empty()).map_err(|error| fail(&error))?;
             for line in lines.split_inclusive('\n') {
                 let is_value = parse_line(line.trim()).is_some();
                 output += &if is_value { line.into() } else { mask(line) };

@@ -57,6 +57,7 @@ impl SystemConfig {
                 is_maelstrom && (!file.roles.is_empty() || file.workload.is_some()),
                 "it has roles or its own workload",
             ),
+            (file.has_role_after_setup(), "`after = \"setup\"` is not supported in the simulator"),
             (
                 is_maelstrom && has_steps,
                 "[cluster], [leader] and [faults] are not supported for Maelstrom nodes",

@@ -1,5 +1,5 @@
 //! The verdict of one attempt of `tribunal exec --explore`. Its command may fail under the fault,
-//! but no effect may be duplicated, and the command has to pass again after healing.
+//! but no effect may be duplicated or lost, and the command has to pass again after healing.
 
 use super::listing::parse_line;
 use super::{Record, effects, record_evidence, violation};
@@ -9,8 +9,11 @@ use crate::verdict::{Judgement, Verdict};
 use crate::words::quoted;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
 
+/// The default of `--fault-length`, which exceeds the usual timeouts of a call.
+pub const HOLD: Duration = Duration::from_secs(15);
 const VALUE_CHARS_MAX: usize = 120;
 
 /// How the command did when it was run again after healing.
@@ -24,12 +27,18 @@ pub enum Recovery {
     KeptFailing,
 }
 
-/// What a listing has gained since the cluster started.
+/// What a listing has gained since the test began.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct NewEffects {
-    pub count: usize,
+    /// Of distinct values.
+    pub count: u64,
     /// The first value that occurs more than once, and how often.
     pub duplicate: Option<(String, usize)>,
+    /// The count that has to be reached.
+    #[serde(default)]
+    pub expected: u64,
+    /// Why a value that is not listed need not be lost.
+    pub doubt: Option<String>,
 }
 
 #[derive(Debug, thiserror::Error)]
@@ -42,12 +51,32 @@ impl NewEffects {
         let (before, mut new) = (count_values(before)?, Self::default());
         for (value, count) in count_values(after)? {
             let gained = count.saturating_sub(before.get(&value).copied().unwrap_or(0));
-            new.count += gained;
+            new.count += u64::from(gained > 0);
             if gained > 0 && count > 1 {
                 new.duplicate.get_or_insert((value, count));
             }
         }
         Ok(new)
+    }
+
+    pub fn is_short(&self) -> bool {
+        self.count < self.expected
+    }
+
+    /// Its kind, and a sentence.
+    pub fn violation(&self) -> Option<(&'static str, String)> {
+        if let Some((value, count)) = &self.duplicate {
+            return Some((
+                "duplicated",
+                format!("{} took effect {count} times", quoted(value, VALUE_CHARS_MAX)),
+            ));
+        }
+        let Self { count, expected, .. } = self;
+        let sentence = format!(
+            "an effect was lost: the test was told of success, but the listing gained {count} \
+             instead of the {expected} that it gains without the fault"
+        );
+        (self.is_short() && self.doubt.is_none()).then_some(("lost", sentence))
     }
 }
 
@@ -71,16 +100,33 @@ fn count_values(outputs: &[&str]) -> Result<BTreeMap<String, usize>, NestedListi
     Ok(counts)
 }
 
+/// What the command has announced about the body of its test.
+#[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
+pub struct TestBody {
+    pub has_begun: bool,
+    pub has_ended: bool,
+    pub is_one_of_several: bool,
+    /// Whether it has passed again in the same process.
+    pub has_repeated: bool,
+    /// Whether it first failed there with the fixtures that outlive it.
+    pub needed_new_fixtures: bool,
+}
+
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
 pub struct AttemptResult {
+    pub body: TestBody,
+    /// How many writing calls the test has made; zero unless the service has accepted each.
+    pub accepted_writes: u64,
+    /// The servers that the baseline has contacted, and that are no roles.
+    pub other_servers: BTreeSet<String>,
     /// Whether the fault met its call; nothing for the baseline, which has no fault.
     pub was_hit: Option<bool>,
     /// How long the command took the first time.
     pub command_ms: u64,
     /// Whether it failed or hung then.
-    #[serde(default)]
     pub was_aborted: bool,
-    /// Nothing if duplicates are allowed or not listed. The error is that of the listing.
+    /// Nothing if they are not listed. The error is that of the listing.
     pub effects: Option<Result<NewEffects, String>>,
     /// Nothing if the command was not run again.
     pub recovery: Option<Recovery>,
@@ -107,15 +153,23 @@ pub fn check(target: &str, history: &History) -> Vec<Judgement> {
         Judgement { checker, claim, verdict, figures: Vec::new() }
     };
     let of_effects = result.effects.map(|effects| {
-        let verdict = match effects.map(|it| it.duplicate) {
-            Ok(None) => Verdict::Valid,
-            Ok(Some((value, count))) => {
-                invalid(format!("{} took effect {count} times", quoted(&value, VALUE_CHARS_MAX)))
-            }
+        let is_counted = effects.as_ref().is_ok_and(|it| it.expected > 0);
+        let claim =
+            if is_counted { "has the effects of its baseline" } else { "duplicates no effect" };
+        let verdict = match effects {
+            Ok(new) => match (new.violation(), &new.doubt) {
+                (Some((_, sentence)), _) => invalid(sentence),
+                // A baseline without effects would let every attempt pass.
+                (None, Some(why))
+                    if new.is_short() || new.count == 0 && result.was_hit.is_none() =>
+                {
+                    Verdict::Unknown { why: format!("an effect is missing, but {why}") }
+                }
+                (None, _) => Verdict::Valid,
+            },
             Err(why) => Verdict::Unknown { why: format!("the effects could not be listed: {why}") },
         };
-        judgement(effects::CHECKER, "duplicates no effect", verdict)
-            .with_reason(Reason::CommandFailed)
+        judgement(effects::CHECKER, claim, verdict).with_reason(Reason::CommandFailed)
     });
     let of_recovery = result.recovery.filter(|_| result.was_hit.is_some()).map(|recovery| {
         let text = "the command did not pass again after the fault was healed";

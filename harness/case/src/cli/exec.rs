@@ -3,7 +3,7 @@
 use super::{StoreArgs, examples};
 use clap::Args;
 use harness_config::PartialSpec;
-use harness_config::values::AttemptMode;
+use harness_config::values::{AttemptMode, Baseline};
 use std::path::PathBuf;
 
 const EXPLORATION: &str = "Exploration";
@@ -65,12 +65,20 @@ pub struct ExploreFlags {
     /// File or directory of known findings, which are reported but do not fail the exploration
     #[arg(long, value_name = "FILE", requires = "explore")]
     pub known: Option<PathBuf>,
+    /// Explore only the calls whose description contains this text, such as COMMIT or "to mail"
+    ///
+    /// The flag can be repeated.
+    #[arg(long, value_name = "TEXT", requires = "explore")]
+    pub calls: Vec<String>,
     /// Number of attempts to run in parallel [default: as many as the load allows]
     #[arg(long, value_parser = clap::value_parser!(u16).range(1..=1024), requires = "explore")]
     pub threads: Option<u16>,
     /// Run one attempt of an exploration, with the step of --scenario
     #[arg(long, value_enum, hide = true, requires_all = ["scenario", "op_timeout"])]
     pub attempt: Option<AttemptMode>,
+    /// What that attempt is compared with
+    #[arg(long, hide = true, requires = "attempt")]
+    pub baseline: Option<Baseline>,
 }
 
 #[derive(Debug, Args)]
@@ -110,7 +118,7 @@ pub(super) fn adjust_flags(command: clap::Command) -> clap::Command {
 #[command(after_help = examples::DO)]
 pub struct DoFlags {
     /// Scenario steps, separated by semicolons
-    #[arg(value_name = "STEP", required_unless_present_any = ["json", "test"])]
+    #[arg(value_name = "STEP", required_unless_present_any = ["json", "test", "body", "announce"])]
     #[arg(value_parser = clap::builder::NonEmptyStringValueParser::new())]
     pub steps: Vec<String>,
 
@@ -121,6 +129,17 @@ pub struct DoFlags {
     /// How the test has ended
     #[arg(long, requires = "test", value_parser = ["passed", "failed", "skipped"])]
     pub result: Option<String>,
+
+    /// Tell an exploration that the body of the test begins, or how it has ended
+    ///
+    /// Faults then spare the fixtures, and the checks come before the teardown.
+    #[arg(long, value_name = "MOMENT", value_parser = ["begins", "passed", "failed"])]
+    #[arg(conflicts_with_all = ["steps", "test", "json"])]
+    pub body: Option<String>,
+
+    /// The same for the pytest plugin, as JSON; prints what to do next
+    #[arg(long, hide = true, exclusive = true)]
+    pub announce: Option<String>,
 
     /// Print the nodes, the leader and the active faults after the steps
     #[arg(long)]

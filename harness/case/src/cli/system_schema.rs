@@ -160,6 +160,7 @@ impl Types {
             ("pointer", text, "A JSON Pointer to the values, such as /data/*/id"),
             ("next", text, "A JSON Pointer to the URL of the next page"),
             ("separate", switch, "Whether each node lists only its own effects"),
+            ("complete", switch, "Whether a response that names no next page has all values"),
             ("other-values", switch, "Whether values that no client submitted may appear"),
             ("pending", &self.steps(), "Prints the messages that a broker still holds"),
             ("expect", &expect, "The guarantee; exactly-once by default"),

@@ -1,34 +1,30 @@
-//! The main phase of one attempt of `tribunal exec --explore`: runs the command under the fault of
-//! the scenario, heals it, checks the invariants, and runs the command again until it passes.
+//! The main phase of one attempt of `tribunal exec --explore`: runs the test under the fault of the
+//! scenario, heals it, checks the invariants, and runs the test again until it passes.
 //!
-//! The invariants come first, because a test often deletes the data of its previous run.
+//! The invariants come first, because a test often deletes the data of its previous run. If the
+//! command announces the body of its test, the fault begins after the fixtures, and the teardown
+//! waits for the checks.
 
-use super::driver::RunClock;
-use super::final_queries::PAUSE;
-use super::first_queries::{FirstQueries, VERIFY};
+use super::attempt_checks::{AttemptChecks, Invariants, POLL};
+use super::loopback_servers;
 use super::nemesis_thread::NemesisThread;
-use super::session::TestCommand;
+use super::test_command::TestCommand;
 use crate::verdict::recovery::CONFIRMED_AFTER;
-use checkers_core::service::exploration::{AttemptResult, NewEffects, Recovery};
+use checkers_core::service::exploration::{AttemptResult, HOLD, Recovery, TestBody};
 use checkers_core::service::test_command::CommandEnd;
 use harness_case::TestCase;
 use harness_config::values::AttemptMode;
+use harness_control::BodyOrder;
 use nemesis::engine::ClusterStatus;
 use nemesis::scenario::Scenario;
 use std::cell::OnceCell;
 use std::io;
-use std::sync::mpsc::TryRecvError;
 use std::time::{Duration, Instant};
-use targets::external::{PARTIAL_LISTING, is_operational_error};
 use targets_core::connections::Call;
-use targets_core::inspection::{CommandResult, Evaluation, Query, StartQuery};
+use targets_core::inspection::Evaluation;
 use targets_core::links::{Endpoint, NodeId};
-use targets_core::secrets::mask;
 use tokio::time::sleep;
 
-const POLL: Duration = Duration::from_millis(10);
-/// The default of `--fault-length`, which exceeds the usual timeouts of a call.
-const HOLD: Duration = Duration::from_secs(15);
 /// After a restart of the service, the command is repeated for so long.
 const AFTER_RESTART: Duration = Duration::from_secs(5);
 const RERUN_PAUSE_MAX: Duration = Duration::from_secs(5);
@@ -36,9 +32,7 @@ const RERUN_PAUSE_MAX: Duration = Duration::from_secs(5);
 pub(super) struct Attempt<'a> {
     pub(super) case: &'a TestCase,
     pub(super) nemesis: &'a NemesisThread,
-    pub(super) queries: Option<&'a StartQuery>,
-    pub(super) first: &'a FirstQueries,
-    pub(super) clock: RunClock,
+    pub(super) checks: AttemptChecks<'a>,
 }
 
 /// What an attempt adds to the history.
@@ -49,70 +43,85 @@ pub(super) struct AttemptRecords {
     pub(super) calls: Option<Vec<Call>>,
 }
 
-/// The results of `verify` and of the listing, as far as the system has them.
-struct Invariants(Option<Evaluation>, Option<Result<NewEffects, String>>);
-
-impl Invariants {
-    fn has_duplicate(&self) -> bool {
-        self.1.iter().flatten().any(|it| it.duplicate.is_some())
-    }
-
-    fn are_violated(&self) -> bool {
-        self.has_duplicate() || self.0.iter().any(Evaluation::is_violation)
-    }
-
-    fn hold(&self) -> bool {
-        self.are_final() && !self.has_duplicate()
-    }
-
-    /// Whether waiting cannot improve them.
-    fn are_final(&self) -> bool {
-        self.1.iter().all(Result::is_ok) && self.0.iter().all(|it| it.failure.is_none())
-    }
-}
-
 impl Attempt<'_> {
     pub(super) async fn run(
-        &self,
+        &mut self,
+        command: &mut TestCommand<'_>,
+        records: &mut AttemptRecords,
+    ) -> io::Result<CommandEnd> {
+        let end = self.run_and_check(command, records).await?;
+        // The teardown may have to remove things outside the cluster.
+        command.finish(self.case.spec.op_timeout).await?;
+        records.result.body.is_one_of_several = command.has_further_bodies;
+        Ok(end)
+    }
+
+    async fn run_and_check(
+        &mut self,
         command: &mut TestCommand<'_>,
         AttemptRecords { result, evaluation, calls }: &mut AttemptRecords,
     ) -> io::Result<CommandEnd> {
-        let (checks, mode) = (self.case.checks(), self.case.spec.attempt);
-        let is_baseline = self.case.scenarios().iter().all(|it| it.fault_names().is_empty());
-        let (end, length, was_hit) = self.run_under_fault(command).await?;
-        result.command_ms = length.as_millis() as u64;
+        let (case, began) = (self.case, Instant::now());
+        let is_baseline = case.scenarios().iter().all(|it| it.fault_names().is_empty());
+        let failure =
+            |how: &str| CommandEnd::NotRun(format!("without any fault, the command {how}"));
+        self.checks.list_pending_work().await;
+        // The engine takes the scenario's step before it answers.
+        let mut fault = self.status().await.interceptions.into_keys().next();
+        command.start().await?;
+        if case.awaits_test_body() {
+            match command.run_fixtures(case.spec.op_timeout).await? {
+                None => (fault, result.body.has_begun) = (self.begin_body().await, true),
+                Some(_) if is_baseline && !command.is_waiting() => {}
+                Some(_) => return Ok(failure("did not reach the body of its test")),
+            }
+        }
+        let (end, ended, was_hit) = self.run_under_fault(command, fault).await?;
+        result.command_ms = (ended - began).as_millis() as u64;
         result.was_aborted = !matches!(end, CommandEnd::Succeeded);
         result.was_hit = (!is_baseline).then_some(was_hit);
         result.recover_within_ms = Some(self.recovery_deadline().as_millis() as u64);
+        result.body.has_ended = command.is_waiting();
         *calls = self.nemesis.take_calls().await;
-        let failure =
-            |how: &str| CommandEnd::NotRun(format!("without any fault, the command {how}"));
+        let calls = calls.as_deref().unwrap_or_default();
+        result.accepted_writes = accepted_writes(calls);
         match end {
             CommandEnd::NotRun(_) => return Ok(end),
-            CommandEnd::Failed(how) if is_baseline => return Ok(failure(&how)),
+            CommandEnd::Failed(how) if is_baseline => {
+                let is_excused =
+                    command.finish(case.spec.op_timeout).await? == CommandEnd::Succeeded;
+                return Ok(failure(if is_excused {
+                    "skipped its test or let it fail"
+                } else {
+                    &how
+                }));
+            }
             CommandEnd::Interrupted if is_baseline => return Ok(failure("did not end in time")),
             _ => {}
         }
+        if is_baseline && case.environment.backend.uses_local_programs() {
+            result.other_servers = loopback_servers::contacted(case);
+        }
         self.heal_all().await;
         if was_hit {
-            sleep(checks.duplicates_within.unwrap_or_default()).await;
+            sleep(case.checks().duplicates_within.unwrap_or_default()).await;
         }
 
-        let mut invariants = self.await_invariants().await;
-        if mode != Some(AttemptMode::Once) && !invariants.are_violated() {
-            let recovery = match is_baseline {
-                true => self.rerun_for(command, Duration::ZERO).await?,
-                false => self.await_recovery(command, calls.as_deref().unwrap_or_default()).await?,
-            };
+        let mut invariants =
+            self.checks.await_invariants(command, self.expected_effects(result)).await;
+        let reruns = case.spec.attempt != Some(AttemptMode::Once) && !invariants.are_violated();
+        if reruns && is_baseline {
+            self.try_repetitions(command, result).await?;
+        } else if reruns {
+            let recovery = self.await_recovery(command, calls, &mut result.body).await?;
             result.recovery = Some(recovery);
-            if recovery == Recovery::Passed && mode == Some(AttemptMode::Recheck) {
-                // A background job of the second run must not first show in a later attempt.
-                if is_baseline {
-                    sleep(self.case.spec.settle).await;
-                }
-                let again = self.await_invariants().await;
+            // What a failed teardown has left would look like a duplicate of the service.
+            let rechecks =
+                case.spec.attempt == Some(AttemptMode::Recheck) && !command.had_failed_teardown;
+            if recovery == Recovery::Passed && rechecks {
+                let again = self.checks.await_invariants(command, 0).await;
                 result.is_repeatable = again.hold();
-                if !is_baseline && !again.hold() {
+                if !again.hold() {
                     invariants = again;
                 }
             }
@@ -121,18 +130,97 @@ impl Attempt<'_> {
         Ok(CommandEnd::Succeeded)
     }
 
-    /// Returns how the command ended, how long it took, and whether the fault met its call.
+    /// Forgets what the fixtures have done, and returns the fault that it has begun.
+    async fn begin_body(&mut self) -> Option<u32> {
+        self.checks.list_before_body().await;
+        self.checks.list_pending_work().await;
+        self.nemesis.restart_call_count().await;
+        let mut fault = None;
+        for scenario in self.case.scenarios().into_iter().filter(|it| !it.fault_names().is_empty())
+        {
+            fault = self.nemesis.take_steps(scenario).await.1.interceptions.into_keys().next_back();
+        }
+        fault
+    }
+
+    /// The baseline's effects are due if the test has passed, or the service has accepted all that
+    /// it accepted then. A teardown may have removed them, unless the test still waits.
+    fn expected_effects(&self, result: &AttemptResult) -> u64 {
+        let baseline = self.case.spec.baseline.unwrap_or_default();
+        let is_accepted = (1..=result.accepted_writes).contains(&baseline.accepted_writes);
+        let is_due = result.was_hit == Some(true)
+            && (!result.was_aborted || is_accepted)
+            && result.body.has_begun == result.body.has_ended;
+        if is_due { baseline.effects } else { 0 }
+    }
+
+    /// Finds out in which ways the test passes again without a fault.
+    async fn try_repetitions(
+        &self,
+        command: &mut TestCommand<'_>,
+        result: &mut AttemptResult,
+    ) -> io::Result<()> {
+        let limit = 5 * Duration::from_millis(result.command_ms) + HOLD;
+        let recheck = async |command: &mut TestCommand<'_>| {
+            // A background job of the second run must not first show in a later attempt.
+            sleep(self.case.spec.settle).await;
+            self.checks.await_invariants(command, 0).await.hold()
+        };
+        result.is_repeatable = true;
+        for order in [BodyOrder::Repeat, BodyOrder::RepeatWithNewFixtures] {
+            result.body.has_repeated = self.repeat_body(command, order, limit).await?;
+            result.body.needed_new_fixtures |= !result.body.has_repeated;
+            if result.body.has_repeated && result.is_repeatable {
+                result.is_repeatable = recheck(command).await;
+            }
+        }
+        result.recovery = Some(Recovery::Passed);
+        if !result.body.has_repeated {
+            result.recovery = Some(self.rerun_for(command, Duration::ZERO).await?);
+            result.is_repeatable =
+                result.recovery == Some(Recovery::Passed) && recheck(command).await;
+        }
+        Ok(())
+    }
+
+    /// Returns whether the body has passed in the same process.
+    async fn repeat_body(
+        &self,
+        command: &mut TestCommand<'_>,
+        order: BodyOrder,
+        limit: Duration,
+    ) -> io::Result<bool> {
+        if !command.can_repeat_body() {
+            return Ok(false);
+        }
+        let end = command.run_body(order, limit).await?;
+        self.heal_all().await;
+        Ok(end == CommandEnd::Succeeded && command.is_waiting())
+    }
+
+    /// Runs a started command up to the moment of the checks.
+    async fn run_test(
+        &self,
+        command: &mut TestCommand<'_>,
+        limit: Duration,
+    ) -> io::Result<CommandEnd> {
+        match self.case.awaits_test_body() {
+            true => command.run_body(BodyOrder::Continue, limit).await,
+            false => command.finish(limit).await,
+        }
+    }
+
+    /// Returns how and when the test ended, and whether the fault met its call.
     async fn run_under_fault(
         &self,
         command: &mut TestCommand<'_>,
-    ) -> io::Result<(CommandEnd, Duration, bool)> {
+        fault: Option<u32>,
+    ) -> io::Result<(CommandEnd, Instant, bool)> {
         let spec = &self.case.spec;
         let hold = spec.fault_length.unwrap_or(HOLD);
-        // The engine takes the scenario's step before it answers.
-        let fault = self.status().await.interceptions.into_keys().next();
-        let (began, ended) = (Instant::now(), OnceCell::new());
+        let ended = OnceCell::new();
         let run = async {
-            let end = command.run(spec.op_timeout + hold).await;
+            let end = self.run_test(command, spec.op_timeout + hold).await;
             (end, *ended.get_or_init(Instant::now))
         };
         let watch = async {
@@ -145,7 +233,7 @@ impl Attempt<'_> {
         if fault.is_none() && matches!(end, Ok(CommandEnd::Succeeded)) {
             sleep(spec.settle).await;
         }
-        Ok((end?, ended - began, was_hit))
+        Ok((end?, ended, was_hit))
     }
 
     /// Returns whether the fault has hit. A reply is held until its caller gives up, or for `hold`.
@@ -175,10 +263,29 @@ impl Attempt<'_> {
         &self,
         command: &mut TestCommand<'_>,
         calls: &[Call],
+        body: &mut TestBody,
     ) -> io::Result<Recovery> {
-        let recovery = self.rerun_for(command, self.recovery_deadline()).await?;
+        let (began, deadline) = (Instant::now(), self.recovery_deadline());
+        let repeats = self.case.spec.baseline.is_some_and(|it| it.repeats_body);
+        let mut is_process_stuck = false;
+        while repeats && command.can_repeat_body() && !is_process_stuck {
+            let (is_last, limit) =
+                (began.elapsed() >= deadline, self.case.spec.op_timeout + deadline);
+            // A pool may need one failure to notice a dead connection, and a fixture may hold one
+            // for good, which is not the application's fault.
+            for order in [BodyOrder::Repeat, BodyOrder::Repeat, BodyOrder::RepeatWithNewFixtures] {
+                body.needed_new_fixtures |= order != BodyOrder::Repeat;
+                body.has_repeated = self.repeat_body(command, order, limit).await?;
+                if body.has_repeated {
+                    return Ok(Recovery::Passed);
+                }
+            }
+            is_process_stuck = is_last || !command.is_waiting() && began.elapsed() >= limit;
+            sleep((began.elapsed() / 2).min(RERUN_PAUSE_MAX)).await;
+        }
+        let recovery = self.rerun_for(command, deadline.saturating_sub(began.elapsed())).await?;
         if recovery == Recovery::Passed {
-            return Ok(recovery);
+            return Ok(if is_process_stuck { Recovery::Stuck } else { recovery });
         } else if self.case.spec.attempt == Some(AttemptMode::Confirm) {
             return Ok(Recovery::Stuck);
         }
@@ -206,42 +313,15 @@ impl Attempt<'_> {
         loop {
             let is_last = began.elapsed() >= time;
             // The machine may have become busier since the baseline, so each run gets longer.
-            let end = command.run(self.case.spec.op_timeout + began.elapsed().min(time)).await?;
+            let limit = self.case.spec.op_timeout + began.elapsed().min(time);
+            command.finish(limit).await?;
+            command.start().await?;
+            let end = self.run_test(command, limit).await?;
             self.heal_all().await;
             match end {
                 CommandEnd::Succeeded => return Ok(Recovery::Passed),
                 _ if is_last => return Ok(Recovery::KeptFailing),
                 _ => sleep((began.elapsed() / 2).min(RERUN_PAUSE_MAX)).await,
-            }
-        }
-    }
-
-    async fn await_invariants(&self) -> Invariants {
-        let deadline = Instant::now() + self.case.checks().converge_within;
-        let file = self.case.system.configuration.map(|it| &it.description);
-        loop {
-            let mut found = Invariants(None, None);
-            if file.is_some_and(|it| !it.cluster.verify.is_empty()) {
-                found.0 = Some(self.first.evaluate(&self.query(VERIFY).await, self.clock.now_ns()));
-            }
-            if let Some(effects) = self.case.checked_effects() {
-                let listing = self.query(Query::Effects).await;
-                found.1 =
-                    Some(compare_listings(&self.first.listing, &listing, effects.is_separate()));
-            }
-            if found.are_final() || Instant::now() >= deadline {
-                return found;
-            }
-            sleep(PAUSE).await;
-        }
-    }
-
-    async fn query(&self, query: Query) -> Vec<CommandResult> {
-        let Some(running) = self.queries.map(|start| start(query)) else { return Vec::new() };
-        loop {
-            match running.try_recv() {
-                Err(TryRecvError::Empty) => sleep(POLL).await,
-                results => return results.unwrap_or_default(),
             }
         }
     }
@@ -265,26 +345,10 @@ impl Attempt<'_> {
     }
 }
 
-/// Nodes that share a store list the same values, so each of them is compared by itself.
-fn compare_listings(
-    before: &[CommandResult],
-    after: &[CommandResult],
-    is_separate: bool,
-) -> Result<NewEffects, String> {
-    let mut lines = after.iter().flat_map(|it| it.output.lines());
-    let error = lines.find(|line| *line == PARTIAL_LISTING || is_operational_error(line));
-    let error = error.map(checkers_core::service::output_excerpt);
-    if let Some(why) = Evaluation::new(None, 0, after).failure.or(error) {
-        return Err(why);
-    }
-    let [before, after] = [before, after].map(|it| Vec::from_iter(it.iter().map(|it| &*it.output)));
-    let nodes = if is_separate { after.len() } else { 1 };
-    let (mut before, mut all) = (before.chunks(nodes), NewEffects::default());
-    for after in after.chunks(nodes) {
-        let new = NewEffects::between(before.next().unwrap_or_default(), after);
-        let NewEffects { count, duplicate } = new.map_err(|error| error.to_string())?;
-        all.count += count;
-        all.duplicate = all.duplicate.or(duplicate.map(|(it, count)| (mask(&it).into(), count)));
-    }
-    Ok(all)
+/// How many writing calls the test has made; zero unless the service has accepted each.
+fn accepted_writes(calls: &[Call]) -> u64 {
+    let own = calls.iter().filter(|it| it.caller == Endpoint::Clients);
+    own.map(|it| (it.accepted_writes == it.writes).then_some(it.writes))
+        .sum::<Option<u64>>()
+        .unwrap_or(0)
 }

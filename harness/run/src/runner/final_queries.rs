@@ -18,7 +18,7 @@ pub(super) const PAUSE: Duration = Duration::from_millis(500);
 /// times `converge-within`.
 const BACKLOG_FACTOR: u32 = 60;
 /// The same for values that stay in a broker whose workers may have stopped for good.
-const REDELIVERY_FACTOR: u32 = 10;
+pub(super) const REDELIVERY_FACTOR: u32 = 10;
 const UNREQUESTED_MAX: usize = 10;
 
 #[derive(Debug, Default)]

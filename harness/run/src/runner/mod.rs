@@ -18,6 +18,7 @@
 //! faults are undone, and there are no final reads.
 
 mod attempt;
+mod attempt_checks;
 mod branches;
 mod calls;
 pub(crate) mod crash_states;
@@ -27,6 +28,7 @@ mod every_node;
 mod final_queries;
 mod first_queries;
 pub mod interrupt;
+mod loopback_servers;
 mod member_routing;
 pub mod nemesis_thread;
 mod outage_watch;
@@ -44,6 +46,7 @@ mod servers;
 mod service_watch;
 pub(crate) mod session;
 pub mod simulated;
+mod test_command;
 mod test_turns;
 
 pub use disks::doubt as doubt_about_disks;

@@ -50,6 +50,7 @@ enum Order {
     Steps(Scenario, oneshot::Sender<(Result<(), String>, ClusterStatus)>),
     Evaluations(oneshot::Sender<Records>),
     ReplaceWorkers,
+    RestartCallCount(oneshot::Sender<()>),
     WorkerActivity(oneshot::Sender<WorkerActivity>),
     Calls(oneshot::Sender<Option<Vec<Call>>>),
 }
@@ -189,6 +190,10 @@ impl NemesisThread {
         self.ask(Order::Evaluations).await.unwrap_or_default()
     }
 
+    pub(super) async fn restart_call_count(&self) {
+        self.ask(Order::RestartCallCount).await;
+    }
+
     /// Ends the count of calls before the main phase ends, and returns them.
     pub(super) async fn take_calls(&self) -> Option<Vec<Call>> {
         self.ask(Order::Calls).await.flatten()
@@ -256,6 +261,10 @@ fn follow<E: Environment>(
                     engine.take_audits(),
                     engine.take_calls(),
                 )));
+            }
+            Ok(Order::RestartCallCount(answer)) => {
+                engine.restart_counting_calls();
+                let _ = answer.send(());
             }
             Ok(Order::Calls(answer)) => {
                 engine.end_counting_calls();

@@ -1,6 +1,7 @@
 //! Drives the phases of a run on real nodes.
 
 use super::attempt::{Attempt, AttemptRecords};
+use super::attempt_checks::AttemptChecks;
 use super::driver::{self, Driver, RunClock};
 use super::first_queries::FirstQueries;
 use super::interrupt::Interrupts;
@@ -143,7 +144,8 @@ impl<C: Client> PhaseDriver for RealDriver<'_, C> {
         // The terminal belongs to the user's command.
         self.progress.finish();
         let (queries, mut records) = (self.queries.as_ref(), None::<AttemptRecords>);
-        let attempt = Attempt { case, nemesis, queries, first, clock };
+        let checks = AttemptChecks::new(case, queries, first, clock);
+        let mut attempt = Attempt { case, nemesis, checks };
         let served =
             session.serve(nemesis, clock, interrupts, async |command| match case.spec.attempt {
                 Some(_) => attempt.run(command, records.get_or_insert_default()).await,

@@ -4,6 +4,7 @@
 use super::driver::RunClock;
 use super::interrupt::Interrupts;
 use super::nemesis_thread::NemesisThread;
+use super::test_command::TestCommand;
 use super::test_turns::TestTurns;
 use checkers_core::service::test_command::{CommandEnd, NamedTest, TestRun};
 use futures_util::stream::{FuturesUnordered, StreamExt};
@@ -12,7 +13,7 @@ use harness_case::backends::Site;
 use harness_config::terminal::screen::harmless_sentence;
 use harness_control::supervisor::Supervisor;
 use harness_control::{
-    CommandOrder, Connection, Node, Reply, Request, Socket, StepError, UP_COMMAND,
+    Announcement, Connection, Node, Reply, Request, Socket, StepError, UP_COMMAND,
 };
 use harness_store::RunDir;
 use nemesis::engine::ClusterStatus;
@@ -24,8 +25,8 @@ use std::time::Duration;
 use targets_core::address_book::AddressBook;
 use targets_core::secrets::mask;
 use targets_linux::cluster::{ClientsNetwork, stamped_log};
-use tokio::io::{AsyncBufReadExt, AsyncReadExt, BufReader};
-use tokio::sync::oneshot;
+use tokio::io::{AsyncReadExt, BufReader};
+use tokio::sync::{mpsc, oneshot};
 use tokio::time::{sleep, timeout};
 
 /// Of further tests, only the failures are recorded, up to twice this number.
@@ -56,25 +57,7 @@ struct Server<'a> {
     turns: RefCell<TestTurns>,
     /// Takes the supervisor's connection.
     connected: Cell<Option<oneshot::Sender<Connection>>>,
-}
-
-/// The user's command, behind the connection to its supervisor.
-pub(super) struct TestCommand<'a> {
-    supervisor: Connection,
-    turns: &'a RefCell<TestTurns>,
-}
-
-impl TestCommand<'_> {
-    /// Runs it once. It ends as `Interrupted` if it exceeds the limit.
-    pub(super) async fn run(&mut self, limit: Duration) -> io::Result<CommandEnd> {
-        // Its previous run may have ended in the middle of a test.
-        self.turns.take();
-        self.supervisor.send(&CommandOrder::Start).await?;
-        if timeout(limit, self.supervisor.0.fill_buf()).await.is_err() {
-            self.supervisor.send(&CommandOrder::Stop).await?;
-        }
-        self.supervisor.receive().await
-    }
+    announced: mpsc::UnboundedSender<(Announcement, Connection)>,
 }
 
 impl Session<'_> {
@@ -89,6 +72,7 @@ impl Session<'_> {
         let (roster, (nodes, result, unfinished, turns)) = (self.case.roster(), Default::default());
         let (sender, connection) = oneshot::channel();
         let connected = Cell::new(Some(sender));
+        let (announced, announcements) = mpsc::unbounded_channel();
         let server = Server {
             session: &self,
             nemesis,
@@ -99,6 +83,7 @@ impl Session<'_> {
             unfinished,
             turns,
             connected,
+            announced,
         };
         let (time, mut stop, mut supervisor) = (self.case.spec.time, interrupts.stop(), None);
         let not_run = |error| CommandEnd::NotRun(format!("lost control of the command: {error}"));
@@ -110,7 +95,9 @@ impl Session<'_> {
                 CommandEnd::Succeeded
             }
             Err(error) = server.run(&mut supervisor) => not_run(error),
-            end = server.follow_supervisor(connection, drive) => end.unwrap_or_else(not_run),
+            end = server.follow_supervisor(connection, announcements, drive) => {
+                end.unwrap_or_else(not_run)
+            }
             () = sleep(time) => CommandEnd::Failed(timed_out),
         };
         // Healing need not wait for a command that takes its time to end.
@@ -155,6 +142,7 @@ impl Server<'_> {
     async fn handle(&self, mut connection: Connection) -> Option<()> {
         match connection.receive().await.ok()? {
             Request::Supervise => self.connected.take()?.send(connection).ok()?,
+            Request::Announce(news) => self.announced.send((news, connection)).ok()?,
             Request::Output => {
                 let (mut log, mut buffer) =
                     (stamped_log(&self.session.run.file("exec.log")), vec![0; 8192]);
@@ -199,6 +187,7 @@ impl Server<'_> {
     async fn follow_supervisor(
         &self,
         connection: oneshot::Receiver<Connection>,
+        announcements: mpsc::UnboundedReceiver<(Announcement, Connection)>,
         drive: impl AsyncFnOnce(&mut TestCommand<'_>) -> io::Result<CommandEnd>,
     ) -> io::Result<CommandEnd> {
         let Ok(Ok(mut connection)) = timeout(SUPERVISOR_WITHIN, connection).await else {
@@ -208,7 +197,7 @@ impl Server<'_> {
             .send(&Vec::from_iter((0..self.roster.labels.len()).filter_map(|it| self.locate(it))))
             .await?;
         self.nodes.replace(connection.receive().await?);
-        let end = drive(&mut TestCommand { supervisor: connection, turns: &self.turns }).await?;
+        let end = drive(&mut TestCommand::new(connection, announcements, &self.turns)).await?;
         if end != CommandEnd::Succeeded {
             sleep(SIGNAL_DELAY).await;
         }

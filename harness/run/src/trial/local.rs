@@ -96,6 +96,7 @@ pub(super) fn take_place(
     // The traffic of an existing service passes through the switch only during a fault.
     roster.counts_calls &= !deployment.outlives_run();
     guard.iter().for_each(|guard| guard.limit(&mut roster));
+    let scenarios = if case.awaits_test_body() { Vec::new() } else { scenarios };
     engine.follow(scenarios, roster, steps.as_ref().map(ClusterSteps::command_runner));
     engine.hear(news);
     if case.is_exec() {

@@ -26,7 +26,9 @@ use crate::state::journal::Journal;
 use checkers_core::reason::Reason;
 use harness_case::{CaseDraft, TestCase};
 use harness_config::exit::{Ending, Failure};
+use harness_config::terminal::output::tell;
 use harness_config::terminal::progress::Progress;
+use harness_config::terminal::screen::harmless_sentence;
 use harness_run::executor::outcome::CaseOutcome;
 use harness_run::trial::simulated::keep;
 use harness_store::RunDir;
@@ -239,12 +241,21 @@ impl Search<'_> {
             return self.runner.halt(Ending::Invalid, String::new());
         }
         while !self.runner.is_stopped() {
-            let first = self.journal().position;
+            let (first, began) = (self.journal().position, Instant::now());
             let round = self.hunt.strategy.plan_round(&mut self.journal().knowledge);
             match round {
                 None => return self.run_cases(first..self.hunt.cases_max),
                 Some(0) => break,
                 Some(count) => self.run_cases(first..first + count),
+            }
+            for line in self
+                .journal()
+                .knowledge
+                .exploration
+                .iter()
+                .flat_map(|it| it.forecast(began.elapsed()))
+            {
+                tell(&harmless_sentence(&line));
             }
         }
         let mut journal = self.journal();

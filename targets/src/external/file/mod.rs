@@ -1,6 +1,7 @@
 //! A system's whole file, and what follows from it. Its client driver answers whatever depends on
 //! the protocol.
 
+mod start_order;
 mod validation;
 
 use super::effects::Effects;

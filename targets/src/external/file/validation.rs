@@ -186,9 +186,14 @@ impl<'a> Validation<'a> {
         if topology.start_order().concat().len() < names.len() {
             return Err("the roles wait for each other: `after` has a cycle".into());
         }
-        match topology.client_nodes() {
-            0 => Err("every role has clients = false, so there is nothing to test".into()),
-            _ => Ok(()),
+        let has_server = self.file.roles.values().any(Role::serves_clients)
+            || self.file.load_balancer().is_some();
+        if topology.client_nodes() == 0 || !has_server && self.file.require_client().is_ok() {
+            return Err("every role has clients = false, so there is nothing to test".into());
+        }
+        match self.file.setup_lacks_its_nodes(&topology) {
+            true => Err("[cluster] setup cannot run on a node that starts after it".into()),
+            false => Ok(()),
         }
     }
 
@@ -199,7 +204,11 @@ impl<'a> Validation<'a> {
         }
         let hosts = roles.iter().filter(|(_, role)| role.with.is_none());
         let known: Vec<String> = hosts.map(|(name, _)| name.clone()).collect();
-        if let Some(name) = role.with.iter().chain(&role.after).find(|it| !known.contains(it)) {
+        let is_role =
+            |it: &&String| *it != super::start_order::SETUP || self.file.cluster.setup.is_empty();
+        if let Some(name) =
+            role.with.iter().chain(role.after.iter().filter(is_role)).find(|it| !known.contains(it))
+        {
             return Err(ConfigError::UnknownName { kind: "role", name: name.clone(), known });
         }
         let has_lifecycle = !role.after.is_empty() || role.supervised.is_some() || role.mock;

@@ -1,33 +1,32 @@
 //! The strategy of `tribunal exec --explore`. Pure.
 //!
-//! The first round is a baseline, which records the calls of the test. The second has an attempt
-//! for each call and fault, on a fresh cluster. Later rounds repeat the attempts without a result,
-//! try the calls that only those have shown, and confirm that data which makes the test fail was
-//! left by the service.
+//! The first two rounds are baselines, which record the calls and effects of the test. The third
+//! has an attempt for each call and fault, on a fresh cluster. Later rounds repeat the attempts
+//! without a result, try the calls that only those have shown, and confirm that data which makes
+//! the test fail was left by the service.
 
+mod plan;
 mod steps;
 mod summary;
+mod varying_names;
 
 use super::{Knowledge, Proposal, Strategy};
 use crate::analysis::observation::Observation;
 use crate::analysis::symptom::Cause;
 use crate::space::calls;
 use checkers_core::reason::Reason;
-use checkers_core::service::calls::{Calls, NEVER_CONTACTED};
+use checkers_core::service::calls::{Call, Calls};
 use checkers_core::service::exploration::{AttemptResult, Recovery};
-use checkers_core::sorting::SharedSort;
-use checkers_core::verdict::Verdict;
-use harness_case::{CaseDraft, TestCase};
+use harness_case::CaseDraft;
 use harness_config::checks::CheckSetting;
 use harness_config::exit::Failure;
-use harness_config::values::AttemptMode;
+use harness_config::values::{AttemptMode, Baseline};
 use harness_run::executor::outcome::CaseOutcome;
 use nemesis::registry::FaultSelection;
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 use steps::Caller;
-use targets_core::connections::VARIANTS_MAX;
 use targets_core::seed::Seed;
 
 /// A finding needs a scenario, even if it has no fault.
@@ -43,10 +42,32 @@ pub struct Explorer {
     /// The baseline without its scenario.
     pub base: CaseDraft,
     pub faults: FaultSelection,
+    /// The values of `--calls`.
+    pub calls: Vec<String>,
 }
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
 pub(crate) struct Exploration {
+    /// Until the second one has ended.
+    #[serde(skip)]
+    first_baseline: Option<(AttemptResult, Calls)>,
+    needs_baseline: bool,
+    /// Whether the command has several tests, so that it is explored as a whole.
+    ignores_bodies: bool,
+    baseline: Baseline,
+    /// The calls whose names have varying parts.
+    patterns: Vec<Call>,
+    /// The calls that `--calls` leaves out.
+    unselected: BTreeSet<String>,
+    /// Whether the body passes again with the same fixtures if there is no fault.
+    keeps_fixtures: bool,
+    /// What attempts have shown that no check can judge, each with its steps.
+    doubts: BTreeMap<String, BTreeSet<String>>,
+    /// The calls whose repetitions get no faults.
+    repeated: BTreeSet<String>,
+    /// How long the attempts wait for held replies and late duplicates at most.
+    waits_ms: u64,
     /// The most that the baseline has passed; nothing until it has.
     mode: Option<AttemptMode>,
     /// Why the baseline cannot be explored.
@@ -106,10 +127,13 @@ impl Strategy for Explorer {
             (knowledge.exploration.get_or_insert_default(), self.base.clone());
         let (checks, spec) = (draft.clone().resolve()?.checks(), &mut draft.spec);
         (spec.seed, spec.scenario) = (Some(seed.0), Some(BASELINE_STEP.to_owned()));
+        spec.baseline =
+            Some(Baseline { has_body: !exploration.ignores_bodies, ..Baseline::default() });
         if let Some(attempt) = exploration.attempts.iter_mut().find(|it| it.state == State::Waiting)
         {
             (attempt.state, attempt.tries) = (State::Running, attempt.tries + 1);
             (spec.scenario, spec.attempt) = (Some(attempt.step.clone()), exploration.mode);
+            spec.baseline = Some(exploration.baseline);
             // The machine may have become busier since the baseline, so each try waits longer.
             let slowdown = SLOWDOWN_MAX * attempt.tries.min(TRIES_MAX).pow(2);
             spec.op_timeout =
@@ -135,8 +159,7 @@ impl Strategy for Explorer {
             (knowledge.exploration.get_or_insert_default(), &observed.case.spec.scenario);
         let mut attempts = exploration.attempts.iter_mut();
         let Some(attempt) = attempts.find(|it| Some(&it.step) == step.as_ref()) else {
-            exploration.refusal =
-                exploration.plan(observed, &self.faults).err().map(|it| it.to_string());
+            exploration.refusal = exploration.plan(observed, self).err().map(|it| it.to_string());
             return;
         };
         attempt.state = match State::of(observed) {
@@ -151,18 +174,35 @@ impl Strategy for Explorer {
             state => state,
         };
         attempt.was_aborted = observed.attempt.as_ref().is_some_and(|it| it.was_aborted);
+        let AttemptResult { body, effects, .. } = observed.attempt.clone().unwrap_or_default();
+        let count = effects.and_then(Result::ok).map_or(0, |it| it.count);
+        let has_new_fixtures = body.has_repeated && body.needed_new_fixtures;
+        for (applies, doubt) in [
+            (exploration.keeps_fixtures && has_new_fixtures, summary::NEW_FIXTURES),
+            (body.has_begun && !body.has_ended, summary::NO_END),
+            ((1..count).contains(&exploration.baseline.effects), summary::MORE_EFFECTS),
+        ] {
+            if applies && attempt.state == State::Passed {
+                exploration
+                    .doubts
+                    .entry(doubt.to_owned())
+                    .or_default()
+                    .insert(attempt.step.clone());
+            }
+        }
         let (State::Missed, Some(baseline_requests)) = (&attempt.state, attempt.baseline_requests)
         else {
             return;
         };
-        let mut calls = observed.calls.iter().flat_map(|it| &it.calls);
-        let call = calls.find(|it| calls::describe(it) == attempt.call);
+        let seen = observed.calls.clone().unwrap_or_default();
+        let seen = varying_names::generalize(&seen, &exploration.patterns);
+        let call = seen.calls.iter().find(|it| calls::describe(it) == attempt.call);
         if call.is_none_or(|it| it.distinct_requests < baseline_requests) {
             attempt.state = State::Vanished;
         }
         // This run had no fault, so it shows the variants that occurred instead.
-        if let Some(calls) = call.and(observed.calls.as_ref()) {
-            exploration.plan_attempts(calls, &observed.case, &self.faults);
+        if call.is_some() {
+            exploration.plan_attempts(&seen, &observed.case, self);
         }
     }
 }
@@ -185,109 +225,7 @@ impl State {
     }
 }
 
-#[derive(Debug, thiserror::Error)]
-enum Refusal {
-    #[error("a check fails without any fault")]
-    Violation,
-    #[error("{0}")]
-    Inconclusive(String),
-    #[error(
-        "calls can be recorded only for a system file, on a cluster that Tribunal starts with \
-         network namespaces or Docker (see `tribunal doctor`)"
-    )]
-    CallsNotRecorded,
-    #[error("{NEVER_CONTACTED}")]
-    NeverContacted,
-    #[error(
-        "none of the command's calls can get a fault; an exploration uses reset-connections, \
-         lost-replies, late-replies, error-responses and kill"
-    )]
-    NoSteps,
-}
-
 impl Exploration {
-    fn plan(&mut self, baseline: &Observation, faults: &FaultSelection) -> Result<(), Refusal> {
-        let doubt = baseline.judgements.iter().find_map(|it| match &it.verdict {
-            Verdict::Unknown { why } => Some(why.clone()),
-            _ => None,
-        });
-        if baseline.has_failed() {
-            return Err(Refusal::Violation);
-        } else if let Some(why) = doubt {
-            return Err(Refusal::Inconclusive(why));
-        }
-        let recorded = baseline.attempt.as_ref().zip(baseline.calls.as_ref());
-        let (result, calls) = recorded.ok_or(Refusal::CallsNotRecorded)?;
-        if !calls.has_client_calls() {
-            return Err(Refusal::NeverContacted);
-        }
-        self.plan_attempts(calls, &baseline.case, faults);
-        let has_verify = baseline
-            .judgements
-            .iter()
-            .any(|it| it.checker == checkers_core::service::verify::CHECKER);
-        self.plan_checks(result, has_verify);
-        if !baseline.case.checks().enforces(checkers::recovery::CHECKER) {
-            self.mode = Some(AttemptMode::Once);
-        }
-        if self.attempts.is_empty() { Err(Refusal::NoSteps) } else { Ok(()) }
-    }
-
-    /// Adds the steps that are not planned yet.
-    fn plan_attempts(&mut self, calls: &Calls, case: &TestCase, faults: &FaultSelection) {
-        let (roster, is_from_baseline) = (case.roster(), self.attempts.is_empty());
-        let planned = BTreeSet::from_iter(self.attempts.iter().map(|it| it.step.clone()));
-        let mut new = Vec::new();
-        for call in calls.calls.iter().filter(|it| it.distinct_requests + it.distinct_replies > 0) {
-            let (name, caller) = (calls::describe(call), Caller::of(call, calls));
-            let steps = steps::of_call(call, &roster, faults);
-            self.has_workers |= caller == Caller::Worker;
-            let is_recent = |ms| 2 * Duration::from_millis(ms) < case.spec.settle;
-            if steps.is_empty() {
-                self.limits.extend(is_from_baseline.then(|| {
-                    format!("{name} gets no fault; see --faults, and `faults` of these roles")
-                }));
-            } else if call.unreadable_age_ms.is_some_and(is_recent) {
-                self.gap = Some(format!("{name} {}", summary::UNREADABLE_POLL));
-            } else if call.distinct_requests.max(call.distinct_replies) >= VARIANTS_MAX {
-                self.gap = Some(format!(
-                    "only the first {VARIANTS_MAX} variants of {name} got faults; explore a \
-                     shorter test"
-                ));
-            }
-            let steps = steps.into_iter().filter(|(_, step)| !planned.contains(step));
-            let attempt = |step| Attempt {
-                step,
-                call: name.clone(),
-                caller,
-                baseline_requests: is_from_baseline.then_some(call.distinct_requests),
-                was_aborted: false,
-                state: State::Waiting,
-                tries: 0,
-                is_confirmation: false,
-            };
-            new.extend(steps.map(|(variant, step)| (variant, attempt(step))));
-        }
-        // If time runs out, the calls inside the service matter most.
-        new.shared_sort_by_key(|(variant, it)| (it.caller == Caller::Test, *variant));
-        self.attempts.extend(new.into_iter().map(|(_, attempt)| attempt));
-    }
-
-    /// An attempt is held only to what the test satisfies without a fault.
-    fn plan_checks(&mut self, baseline: &AttemptResult, has_verify: bool) {
-        let (mode, of_reruns) = match (baseline.recovery, baseline.is_repeatable) {
-            (Some(Recovery::Passed), true) => (AttemptMode::Recheck, None),
-            (Some(Recovery::Passed), false) => (AttemptMode::Rerun, Some(summary::NOT_IDEMPOTENT)),
-            _ => (AttemptMode::Once, Some(summary::NOT_REPEATABLE)),
-        };
-        (self.mode, self.command_ms) = (Some(mode), baseline.command_ms);
-        let of_invariants = match &baseline.effects {
-            None => (!has_verify).then_some(summary::NO_INVARIANT),
-            Some(effects) => effects.iter().any(|it| it.count == 0).then_some(summary::NO_EFFECT),
-        };
-        self.limits.splice(0..0, of_invariants.into_iter().chain(of_reruns).map(String::from));
-    }
-
     /// The test's own calls reach the service whole or not at all, so their faults are a control:
     /// the test is known to leave no harmful data if it passes again after an abort at each call.
     fn survives_aborts(&self) -> bool {
@@ -300,6 +238,9 @@ impl Exploration {
 
     /// Returns how many attempts are due.
     fn plan_round(&mut self) -> u64 {
+        if std::mem::take(&mut self.needs_baseline) {
+            return 1;
+        }
         let survives_aborts = self.survives_aborts();
         // Timing may change a few calls, but not most.
         let may_be_timing = !self.lacks_most_calls();

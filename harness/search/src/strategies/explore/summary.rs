@@ -3,20 +3,38 @@
 use super::{Exploration, State};
 use crate::plural::count;
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 pub(super) const NO_INVARIANT: &str = "there was no invariant to check, so lost and duplicated \
     effects cannot be found; add [effects], or `verify` in [cluster]";
-pub(super) const NO_EFFECT: &str = "[effects] lists nothing new after the test, so a duplicate may \
-    go unnoticed; a test should delete data when it begins, not when it ends";
+pub(super) const NO_EFFECT: &str = "[effects] lists nothing new after the test, so a loss or a \
+    duplicate may go unnoticed; list what the test creates, or increase --settle";
+pub(super) const VARYING_EFFECTS: &str = "lost effects were not checked, because two runs without \
+    faults had different numbers of them; list only what the test creates, or increase --settle";
+pub(super) const NO_BODY: &str = "the checks came after the whole command, so its teardown may \
+    have removed the evidence; select one test of pytest, or use `tribunal do --body`";
+pub(super) const NEW_PROCESS: &str = "the recovery of an application inside the test's process was \
+    not checked, because the test ran again in a new one; make the application a role, or select \
+    one test of pytest that can pass twice";
+pub(super) const NEW_FIXTURES: &str = "the test passed again only with new module and session \
+    fixtures; if one of them holds the application, that did not recover";
+pub(super) const NO_END: &str = "the test hung or did not announce the end of its body, so a \
+    teardown may have removed the evidence";
+pub(super) const MORE_EFFECTS: &str = "there were more effects than without the fault, which may \
+    be a retry with a new id; list a value that the test chooses";
+pub(super) const NO_ROLE: &str =
+    "which is no role, so those calls got no faults; make that server a role with `publish`";
+pub(super) const UNREADABLE: &str = "is encrypted or has an unknown protocol, so each turn of its \
+    connection counts as a call; turn off TLS, as with sslmode=disable";
 pub(super) const NOT_REPEATABLE: &str = "recovery was not checked, because the test cannot pass \
     twice on one cluster; let it use new ids, or delete old data when it begins";
 pub(super) const NOT_IDEMPOTENT: &str = "without any fault, a second run of the test duplicates an \
     effect or breaks an invariant, so these were checked only after its first run";
 const CALL_VANISHED: &str = "its call did not occur again; turn off any cache that outlives the \
-    cluster, and put a digit into each id of a URL";
+    cluster";
 pub(super) const UNREADABLE_POLL: &str = "is encrypted or binary, and went on after the test, so \
-    its polls cannot be told apart from other calls; turn off encryption, increase --settle, or \
-    give that server `faults = false`";
+    its polls cannot be told apart from other calls; turn off TLS (as with sslmode=disable), \
+    increase --settle, or give that server `faults = false`";
 const LEFTOVER_DATA: &str = "the test kept failing on stored data, which either the service or \
     the aborted test has left; let the test use new ids or delete old data when it begins, or \
     pass --check recovery=false";
@@ -40,7 +58,7 @@ impl Exploration {
             return Some(format!("nothing was explored: {why}"));
         } else if all == 0 {
             return Some("it was stopped before the command had run without faults".to_owned());
-        } else if unfinished > 0 {
+        } else if unfinished > 0 && self.gap.is_none() {
             let advice = "increase --time, or explore fewer tests at once";
             return Some(format!("it was stopped with {unfinished} of {all} steps left; {advice}"));
         } else if self.lacks_most_calls() {
@@ -71,7 +89,28 @@ impl Exploration {
                 count(missed.len() as u64, "step")
             )
         });
-        of_missed.into_iter().chain(self.limits.clone()).collect()
+        let doubts = self.doubts.iter().filter_map(|(doubt, steps)| {
+            let number = count(steps.len() as u64, "step");
+            Some(format!("after {number}, such as `{}`, {doubt}", steps.first()?))
+        });
+        of_missed.into_iter().chain(doubts).chain(self.limits.clone()).collect()
+    }
+
+    /// The lines for the user between the baselines and the first attempt.
+    pub(crate) fn forecast(&self, baseline_length: Duration) -> Vec<String> {
+        if self.attempts.is_empty() || self.attempts.iter().any(|it| it.tries > 0) {
+            return Vec::new();
+        }
+        let steps = self.attempts.len() as u64;
+        let minutes = (steps * baseline_length.as_millis() as u64 + self.waits_ms).div_ceil(60_000);
+        let estimate = format!(
+            "exploring {}: about {} on one thread; --calls and --faults select fewer",
+            count(steps, "step"),
+            count(minutes, "minute")
+        );
+        let gap = self.gap.iter().map(|it| format!("it cannot pass: {it}"));
+        let limits = self.limits.iter().map(|it| format!("limitation: {it}"));
+        [estimate].into_iter().chain(gap).chain(limits).collect()
     }
 
     /// `12 of 30 steps`.
@@ -89,6 +128,11 @@ impl Exploration {
             Vec::from_iter(steps.iter().map(|(call, n)| format!("{call}: {}", count(*n, "step"))));
         let sections = [
             ("Calls", calls.iter().map(String::as_str).collect()),
+            ("Calls that --calls left out", self.unselected.iter().map(String::as_str).collect()),
+            (
+                "Calls whose repetitions got no faults; give each a test of its own",
+                self.repeated.iter().map(String::as_str).collect(),
+            ),
             ("Steps with a new or known finding", self.steps_in(|it| *it == State::Failed)),
             ("Steps without a result", self.steps_in(|it| matches!(it, State::Inconclusive(_)))),
             ("Steps whose call did not occur again", self.steps_without_call()),

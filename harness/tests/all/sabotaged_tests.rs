@@ -1,0 +1,112 @@
+//! The sabotage law for a user's own tests: whichever way they are run, a broken service does not
+//! exit with 0, and the correct one does. All of it runs without privileges.
+
+#![allow(clippy::unwrap_used, reason = "helpers of tests may panic as tests do")]
+
+use crate::real_servers::{Descriptions, require_postgres};
+use crate::your_system::said;
+use nix::unistd::geteuid;
+use std::os::unix::process::CommandExt;
+use std::process::Command;
+use test_support::prerequisite::{Prerequisite, require, require_command};
+
+const NOBODY: u32 = 65534;
+const TEST: &str = include_str!("../../../examples/signup/tests/test_signup.py");
+
+/// A copy of `examples/signup`.
+fn signup() -> Option<Descriptions> {
+    let imports = "import psycopg2, xdist, pytest_rerunfailures, pytest_timeout";
+    (require_postgres()
+        && require_command(Prerequisite::Python, &["/usr/bin/python3", "-c", imports]))
+    .then_some(())?;
+    let system = Descriptions::of("../examples/signup");
+    system.write("test_signup.py", TEST);
+    system.write("conftest.py", include_str!("../../python/pytest_tribunal.py"));
+    let copied =
+        Command::new("cp").arg(env!("CARGO_BIN_EXE_tribunal")).arg(system.0.path()).status();
+    assert!(copied.unwrap().success());
+    if geteuid().is_root() {
+        std::os::unix::fs::chown(system.0.path(), Some(NOBODY), Some(NOBODY)).unwrap();
+    }
+    let (code, why) = run(&system, "unshare --map-root-user --net true");
+    require(Prerequisite::Unprivileged, (code != 0).then_some(why)).then_some(system)
+}
+
+fn run(system: &Descriptions, line: &str) -> (i32, String) {
+    let (mut command, directory) = (Command::new("/bin/sh"), system.0.path());
+    command.args(["-ec", line]).current_dir(directory).env_clear().env("HOME", directory);
+    command.env("PATH", format!("{}:/usr/bin:/bin", directory.display()));
+    if geteuid().is_root() {
+        command.uid(NOBODY).gid(NOBODY);
+    }
+    let output = command.output().unwrap();
+    (output.status.code().unwrap(), said(&output))
+}
+
+fn expect(system: &Descriptions, line: &str, code: i32, phrase: &str) -> String {
+    let (actual, text) = run(system, line);
+    assert!(actual == code && text.contains(phrase), "{line}: {actual}\n{text}");
+    text
+}
+
+fn exploration(bug: &str, faults: &str, checks: &str) -> String {
+    format!(
+        "BUG={bug} pytest -rP --timeout 1 --tribunal-explore-args=\"--threads 2 --faults {faults} \
+         --calls 'COMMIT of INSERT' --check duplicates-within=0s {checks}\""
+    )
+}
+
+#[test]
+fn the_example_with_a_migration_and_a_worker_passes_its_exploration() {
+    let Some(system) = signup() else { return };
+    let line = exploration("none", "lost-replies,reset-connections", "");
+    let text = expect(&system, &line, 0, "COMMIT of INSERT accounts from clients to db: 2 steps");
+    assert!(!text.contains("DELETE"), "the fixtures were explored: {text}");
+}
+
+#[test]
+fn an_exploration_finds_each_bug_despite_the_teardown() {
+    let Some(system) = signup() else { return };
+    for (bug, faults, phrase) in [
+        ("retry", "lost-replies", "`tribunal_invariant`"),
+        ("swallow", "reset-connections", "an effect was lost"),
+        ("leak", "lost-replies", "did not pass again"),
+    ] {
+        let checks = "--check converge-within=2s --check recover-within=1s";
+        expect(&system, &exploration(bug, faults, checks), 1, phrase);
+    }
+}
+
+#[test]
+fn neither_xfail_nor_the_teardown_of_an_async_test_hides_a_loss() {
+    let Some(system) = signup() else { return };
+    let test = "import pytest, signup, unittest, uuid
+@pytest.mark.tribunal_explore
+@pytest.mark.xfail
+class Test(unittest.IsolatedAsyncioTestCase):
+    async def test(self): assert signup.sign_up(str(uuid.uuid4()))
+    def tearDown(self):
+        with signup.transaction() as it: it.execute('DELETE FROM accounts; DELETE FROM greetings')";
+    system.write("test_signup.py", test);
+    let line = exploration("swallow", "reset-connections", "--check converge-within=2s");
+    expect(&system, &line, 1, "has a finding");
+}
+
+#[test]
+fn a_broken_invariant_reaches_every_exit_status() {
+    let Some(system) = signup() else { return };
+    system.edit("tribunal.toml", "[cluster]", "[cluster]\nverify = 'test ! -e broken'");
+    system.edit("tribunal.toml", "[checks]", "[checks]\nconverge-within = '1s'");
+    let tests = "import os, pytest\ndef test_a(tribunal): open(os.environ['FILE'], 'w')\n";
+    let expected_failure = "@pytest.mark.xfail\ndef test_b(): assert False";
+    for (last, runner) in [
+        (expected_failure, "pytest"),
+        (expected_failure, "pytest -n 1"),
+        ("def test_b(): pass", "pytest --reruns 1"),
+        (expected_failure, "tribunal exec -- pytest"),
+    ] {
+        system.write("test_signup.py", &format!("{tests}{last}"));
+        expect(&system, &format!("rm -f broken; FILE=broken {runner}"), 1, "verify failed");
+    }
+    expect(&system, "rm broken; FILE=harmless pytest -n 1 --reruns 1", 0, "1 passed");
+}
