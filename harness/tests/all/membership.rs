@@ -163,6 +163,22 @@ fn an_upgrade_of_a_spare_counts_only_once_it_has_joined() {
 }
 
 #[test]
+fn a_migration_covers_the_data_of_a_removed_node() {
+    let versions =
+        "environment.VERSION = '{vary:version}'\n[vary]\nversion = { path = ['1', '2'] }";
+    let tables = "initial = 3\nkeep-data = true\n[faults]
+        convert = { run = 'true', when = 'stopped' }
+        migrate.steps = 'stop n2; convert on n2 n3; upgrade n2 n3'";
+    if require_python_servers() {
+        let steps = "decommission n3; migrate; wait 1s; end";
+        let (_, text) =
+            run_steps(&(SYSTEM.replace("[vary]", versions) + tables), "--verbose", steps);
+        // One removal, the procedure, one stop, and two each of the other steps.
+        assert!(text.contains("7 observed"), "{text}");
+    }
+}
+
+#[test]
 fn mistakes_are_refused_before_the_run() {
     for (system, flags, message) in [
         (SYSTEM.replace("join = ", "# "), "", "missing field `join`"),

@@ -58,11 +58,18 @@ impl Cluster<'_> {
 
     /// Makes faults, quorums, clients and checks follow a change of the members.
     pub(crate) fn set_member(&mut self, node: NodeId, is_member: bool) {
-        self[node].has_left |= !is_member && !self.is_outside(node);
+        self[node].has_left |= !is_member && !self.settings.outsiders().contains(&node);
         self.settings.set_member(node, is_member);
         self.roster = self.whole_roster.without(self.settings.outsiders());
         let place = if is_member { adapter::JOINED_CLUSTER } else { adapter::LEFT_CLUSTER };
         self.report(Happened::Reached { node, place: place.to_owned() });
+    }
+
+    /// Whether a node was removed with data that only a procedure can take to another version.
+    pub(crate) fn keeps_data_to_migrate(&self, node: NodeId) -> bool {
+        self.roster.members_keep_data
+            && self[node].has_left
+            && self.whole_roster.needs_procedure("upgrade")
     }
 
     /// Updates `{members:PATTERN}` for the next start of a node.

@@ -156,7 +156,7 @@ pub(crate) struct Node {
     /// Those that its start command leaves out of the members.
     known_outsiders: Vec<NodeId>,
     /// Whether it has ever been removed from a cluster that grows and shrinks.
-    pub(crate) has_left: bool,
+    has_left: bool,
 }
 
 /// An entry of the list: a fault, with what every kind of fault has.

@@ -50,8 +50,8 @@ pub(super) fn choose_victims(
     }
     let Some(nodes) = choose(cluster, target, earlier) else { return Ok(None) };
     // A migration has to cover the data with which a removed node will return.
-    let has_data =
-        |it: NodeId| is_offline && cluster.roster.members_keep_data && cluster[it].has_left;
+    let migrates = is_offline || action.setting_argument().is_some();
+    let has_data = |it: NodeId| migrates && cluster.keeps_data_to_migrate(it);
     let members = Vec::from_iter(
         nodes.iter().copied().filter(|it| !cluster.is_outside(*it) || has_data(*it)),
     );

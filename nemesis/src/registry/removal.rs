@@ -313,7 +313,7 @@ impl Removal {
     fn prepare_first_start(&self, cluster: &mut Cluster) -> Result<(), EnvironmentError> {
         let Self { id, node, .. } = *self;
         cluster.environment.mark_rejoined(node)?;
-        if cluster.records_settings() {
+        if cluster.records_settings() && !cluster.keeps_data_to_migrate(node) {
             for change in cluster.settings.changes_to_join(node) {
                 let mut action = action_on(FaultKind::Other, &[node]);
                 action.setting = Some(cluster.settings.describe(change));

@@ -120,10 +120,10 @@ impl Operator {
 
     fn mentions(&self, text: &str, via: NodeId, node: NodeId) -> usize {
         let address = self.addresses_at(via)[usize::from(node.0)].ip().to_string();
+        // The name may be followed by a domain.
+        let name = format!("{}.", self.name_of(node));
         let words = text.split(|c: char| !c.is_alphanumeric() && !"._-".contains(c));
-        words
-            .filter(|it| *it == address || it.split('.').next() == Some(self.name_of(node)))
-            .count()
+        words.filter(|it| *it == address || format!("{it}.").starts_with(&name)).count()
     }
 
     fn shape(&self, list: &str, via: NodeId) -> ListShape {
