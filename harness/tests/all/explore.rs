@@ -244,3 +244,17 @@ fn a_role_can_wait_for_the_setup() {
         assert_eq!(std::fs::remove_file(system.0.path().join("migrated")).is_ok(), code == 0);
     }
 }
+
+#[test]
+fn a_retry_with_a_new_id_does_not_pass_and_a_broken_teardown_is_no_duplicate() {
+    let Some(system) = checkout() else { return };
+    let file = "system.name = 'store'\neffects.run = 'redis-cli lrange ids 0 -1'\n[roles.db]
+        start = 'redis-server --protected-mode no --dir {data}'\nport = 6379";
+    system.write("tribunal.toml", file);
+    let (flags, push) = ("--faults lost-replies --settle 200ms", "redis-cli -h db rpush ids");
+    let retry = format!("{push} $(date +%N) || {push} $(date +%N)");
+    explore(&system, flags, &retry, (2, &["a retry with a new id"]));
+    let body = format!("tribunal do --body begins; {push} 7 && end=passed || end=failed");
+    let teardown = "tribunal do --body $end; [ $end = passed ]; redis-cli -h db del ids";
+    explore(&system, flags, &format!("{body}\n{teardown}"), (0, &["1 of 1 step"]));
+}

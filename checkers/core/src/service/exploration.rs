@@ -106,6 +106,8 @@ pub struct TestBody {
     pub has_begun: bool,
     pub has_ended: bool,
     pub is_one_of_several: bool,
+    /// Whether its fixtures remove its effects.
+    pub is_tidy: bool,
     /// Whether it has passed again in the same process.
     pub has_repeated: bool,
     /// Whether it first failed there with the fixtures that outlive it.

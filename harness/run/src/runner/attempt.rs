@@ -17,7 +17,7 @@ use harness_config::values::AttemptMode;
 use harness_control::BodyOrder;
 use nemesis::engine::ClusterStatus;
 use nemesis::scenario::Scenario;
-use std::cell::OnceCell;
+use std::cell::{Cell, OnceCell};
 use std::io;
 use std::time::{Duration, Instant};
 use targets_core::connections::Call;
@@ -33,6 +33,8 @@ pub(super) struct Attempt<'a> {
     pub(super) case: &'a TestCase,
     pub(super) nemesis: &'a NemesisThread,
     pub(super) checks: AttemptChecks<'a>,
+    /// Whether a repetition of the body has begun without the effects of the first run.
+    pub(super) is_tidy: Cell<bool>,
 }
 
 /// What an attempt adds to the history.
@@ -52,6 +54,7 @@ impl Attempt<'_> {
         let end = self.run_and_check(command, records).await?;
         // The teardown may have to remove things outside the cluster.
         command.finish(self.case.spec.op_timeout).await?;
+        records.result.body.is_tidy = self.is_tidy.get();
         records.result.body.is_one_of_several = command.has_further_bodies;
         Ok(end)
     }
@@ -70,7 +73,7 @@ impl Attempt<'_> {
         let mut fault = self.status().await.interceptions.into_keys().next();
         command.start().await?;
         if case.awaits_test_body() {
-            match command.run_fixtures(case.spec.op_timeout).await? {
+            match command.run_fixtures(BodyOrder::Continue, case.spec.op_timeout).await? {
                 None => (fault, result.body.has_begun) = (self.begin_body().await, true),
                 Some(_) if is_baseline && !command.is_waiting() => {}
                 Some(_) => return Ok(failure("did not reach the body of its test")),
@@ -193,9 +196,24 @@ impl Attempt<'_> {
         if !command.can_repeat_body() {
             return Ok(false);
         }
-        let end = command.run_body(order, limit).await?;
+        let end = self.run_again(command, order, limit).await?;
         self.heal_all().await;
         Ok(end == CommandEnd::Succeeded && command.is_waiting())
+    }
+
+    async fn run_again(
+        &self,
+        command: &mut TestCommand<'_>,
+        order: BodyOrder,
+        limit: Duration,
+    ) -> io::Result<CommandEnd> {
+        if self.case.awaits_test_body() {
+            if let Some(end) = command.run_fixtures(order, limit).await? {
+                return Ok(end);
+            }
+            self.is_tidy.set(self.is_tidy.get() || self.checks.are_effects_removed().await);
+        }
+        self.run_test(command, limit).await
     }
 
     /// Runs a started command up to the moment of the checks.
@@ -205,7 +223,7 @@ impl Attempt<'_> {
         limit: Duration,
     ) -> io::Result<CommandEnd> {
         match self.case.awaits_test_body() {
-            true => command.run_body(BodyOrder::Continue, limit).await,
+            true => command.run_body(limit).await,
             false => command.finish(limit).await,
         }
     }
@@ -316,7 +334,7 @@ impl Attempt<'_> {
             let limit = self.case.spec.op_timeout + began.elapsed().min(time);
             command.finish(limit).await?;
             command.start().await?;
-            let end = self.run_test(command, limit).await?;
+            let end = self.run_again(command, BodyOrder::Continue, limit).await?;
             self.heal_all().await;
             match end {
                 CommandEnd::Succeeded => return Ok(Recovery::Passed),

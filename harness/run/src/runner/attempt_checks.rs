@@ -66,6 +66,11 @@ impl<'a> AttemptChecks<'a> {
         }
     }
 
+    pub(super) async fn are_effects_removed(&self) -> bool {
+        let Some(effects) = self.case.checked_effects() else { return false };
+        self.list_effects(effects, 0).await.is_ok_and(|it| it.count == 0)
+    }
+
     /// Headers and the work of other origin are not awaited.
     pub(super) async fn list_pending_work(&mut self) {
         self.before[1] = self.pending_work().await;

@@ -64,8 +64,12 @@ impl<'a> TestCommand<'a> {
     }
 
     /// Returns how it ended if it never came that far.
-    pub(super) async fn run_fixtures(&mut self, limit: Duration) -> io::Result<Option<CommandEnd>> {
-        Ok(match self.advance(BodyOrder::Continue, limit).await? {
+    pub(super) async fn run_fixtures(
+        &mut self,
+        order: BodyOrder,
+        limit: Duration,
+    ) -> io::Result<Option<CommandEnd>> {
+        Ok(match self.advance(order, limit).await? {
             Ok(Announcement::Begins { .. }) => None,
             Ok(_) => Some(CommandEnd::Failed("did not reach the body of its test".to_owned())),
             Err(end) => Some(end),
@@ -73,19 +77,15 @@ impl<'a> TestCommand<'a> {
     }
 
     /// Returns at the end of the body, or else at that of the command.
-    pub(super) async fn run_body(
-        &mut self,
-        mut order: BodyOrder,
-        limit: Duration,
-    ) -> io::Result<CommandEnd> {
+    pub(super) async fn run_body(&mut self, limit: Duration) -> io::Result<CommandEnd> {
         let began = Instant::now();
         loop {
-            match self.advance(order, limit.saturating_sub(began.elapsed())).await? {
+            match self.advance(BodyOrder::Continue, limit.saturating_sub(began.elapsed())).await? {
                 Ok(Announcement::Ended { has_passed: true }) => return Ok(CommandEnd::Succeeded),
                 Ok(Announcement::Ended { .. }) => {
                     return Ok(CommandEnd::Failed("failed its test".to_owned()));
                 }
-                Ok(_) => order = BodyOrder::Continue,
+                Ok(_) => {}
                 Err(end) => return Ok(end),
             }
         }

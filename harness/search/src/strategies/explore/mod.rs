@@ -17,6 +17,7 @@ use crate::space::calls;
 use checkers_core::reason::Reason;
 use checkers_core::service::calls::{Call, Calls};
 use checkers_core::service::exploration::{AttemptResult, Recovery};
+use checkers_core::service::listing::Guarantee;
 use harness_case::CaseDraft;
 use harness_config::checks::CheckSetting;
 use harness_config::exit::Failure;
@@ -176,11 +177,17 @@ impl Strategy for Explorer {
         attempt.was_aborted = observed.attempt.as_ref().is_some_and(|it| it.was_aborted);
         let AttemptResult { body, effects, .. } = observed.attempt.clone().unwrap_or_default();
         let count = effects.and_then(Result::ok).map_or(0, |it| it.count);
+        let expected = observed.case.checked_effects().map_or(&[][..], |it| &it.expect);
+        if attempt.state == State::Passed
+            && (1..count).contains(&exploration.baseline.effects)
+            && !Guarantee::AtLeastOnce.is_sole_count(expected)
+        {
+            attempt.state = State::Inconclusive(summary::MORE_EFFECTS.to_owned());
+        }
         let has_new_fixtures = body.has_repeated && body.needed_new_fixtures;
         for (applies, doubt) in [
             (exploration.keeps_fixtures && has_new_fixtures, summary::NEW_FIXTURES),
             (body.has_begun && !body.has_ended, summary::NO_END),
-            ((1..count).contains(&exploration.baseline.effects), summary::MORE_EFFECTS),
         ] {
             if applies && attempt.state == State::Passed {
                 exploration

@@ -183,6 +183,11 @@ impl Exploration {
             effects: one.filter(|_| one == other).unwrap_or(0),
             accepted_writes: if has_same_writes { first.accepted_writes } else { 0 },
         };
+        // Its second run is no retry, and a clean-up that the fault has broken would leave what
+        // looks like a duplicate.
+        if mode == AttemptMode::Recheck && first.body.is_tidy && one > Some(0) {
+            self.mode = Some(AttemptMode::Rerun);
+        }
         self.keeps_fixtures = both(|it| !it.body.needed_new_fixtures);
         let of_invariants = match one {
             None => (!has_verify).then_some(summary::NO_INVARIANT),
@@ -191,8 +196,8 @@ impl Exploration {
             Some(_) => first.effects.iter().flatten().find_map(|it| it.doubt.as_deref()),
         };
         // Effects that outlast the command show that it has no teardown that removes them.
-        let is_tidy = self.baseline.effects == 0 || first.body.has_begun;
-        let of_body = (!first.body.has_ended && is_tidy).then_some(summary::NO_BODY);
+        let may_tidy = self.baseline.effects == 0 || first.body.has_begun;
+        let of_body = (!first.body.has_ended && may_tidy).then_some(summary::NO_BODY);
         self.limits.splice(
             0..0,
             [of_invariants, of_body, of_reruns].into_iter().flatten().map(String::from),

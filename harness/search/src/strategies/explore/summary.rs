@@ -21,7 +21,7 @@ pub(super) const NEW_FIXTURES: &str = "the test passed again only with new modul
 pub(super) const NO_END: &str = "the test hung or did not announce the end of its body, so a \
     teardown may have removed the evidence";
 pub(super) const MORE_EFFECTS: &str = "there were more effects than without the fault, which may \
-    be a retry with a new id; list a value that the test chooses";
+    be a retry with a new id; list a value that the test chooses, or increase --settle";
 pub(super) const NO_ROLE: &str =
     "which is no role, so those calls got no faults; make that server a role with `publish`";
 pub(super) const UNREADABLE: &str = "is encrypted or has an unknown protocol, so each turn of its \
