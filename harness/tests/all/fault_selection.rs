@@ -72,7 +72,7 @@ fn a_fault_is_accepted_exactly_where_the_list_says_so() {
             assert_eq!(code, if is_listed { 0 } else { 64 }, "{on} {value}: {text}");
             // What a system lacks does not depend on the environment.
             let names_place = text.contains(&format!("--on {on}"))
-                || ["upgrade", "remove-member"].contains(&name);
+                || ["upgrade", "remove-member", "add-member", "decommission"].contains(&name);
             assert!(text.contains(name) && names_place, "{on} {value}: {text}");
         }
     }
