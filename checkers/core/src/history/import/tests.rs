@@ -4,6 +4,7 @@
 use super::{Ahead, Events, Format, ImportOptions, Values, read_all};
 use crate::history::jsonl::ahead::Plan;
 use proptest::prelude::*;
+use std::io::{self, Read};
 
 /// Our lines and those of others, plain ones and ones that need the long way.
 const LINES: &str = r#"{"index":0,"time":1,"process":0,"type":"invoke","f":"write","key":7,"value":5}
@@ -29,6 +30,23 @@ fn a_torn_line_leaves_no_symbols() {
         let plan = Plan { block_bytes, blocks_max: 1, values: Values::Interned, in_runs: true };
         let ahead = read(Ahead::in_blocks(text.as_slice(), plan));
         assert_eq!(format!("{alone:?}"), format!("{ahead:?}"));
+    }
+}
+
+#[test]
+fn an_error_that_the_reader_does_not_repeat_is_not_the_end_of_the_file() {
+    struct FailsOnce(Option<io::Error>);
+    impl Read for FailsOnce {
+        fn read(&mut self, _: &mut [u8]) -> io::Result<usize> {
+            self.0.take().map_or(Ok(0), Err)
+        }
+    }
+    for block_bytes in [1, 100, 4096] {
+        let damaged = LINES.as_bytes().chain(FailsOnce(Some(io::Error::other("damaged"))));
+        let plan = Plan { block_bytes, blocks_max: 3, values: Values::Interned, in_runs: true };
+        let reader = Ahead::in_blocks(io::BufReader::new(damaged), plan);
+        let events = Events::over(reader, "h", Format::Jsonl, ImportOptions::default());
+        assert!(read_all(events, Format::Jsonl).unwrap_err().to_string().contains("damaged"));
     }
 }
 

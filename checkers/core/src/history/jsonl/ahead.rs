@@ -47,6 +47,8 @@ pub(in crate::history) struct Ahead<R> {
     rest: Vec<u8>,
     offset_bytes: u64,
     at_end_of_file: bool,
+    /// An error waits until the bytes before it were taken, and a reader need not repeat it.
+    failure: Option<(io::ErrorKind, String)>,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -86,6 +88,7 @@ impl<R: BufRead> Ahead<R> {
             rest: Vec::new(),
             offset_bytes: 0,
             at_end_of_file: false,
+            failure: None,
         }
     }
 
@@ -143,7 +146,7 @@ impl<R: BufRead> Ahead<R> {
         while self.under_way.len() < plan.blocks_max && !self.at_end_of_file {
             let block = match self.read_block() {
                 Ok(block) => block,
-                // The reader will say it again once everything before it was taken.
+                // It is reported once everything before it was taken.
                 Err(_) if !self.under_way.is_empty() => break,
                 Err(error) => return Err(error),
             };
@@ -194,6 +197,9 @@ impl<R: BufRead> Ahead<R> {
     /// Appends about as many bytes as a block has. A whole block is asked for each time, since a
     /// buffered reader passes only large requests on to the file without a copy of its own.
     fn fill(&mut self, bytes: &mut Vec<u8>) -> io::Result<()> {
+        if let Some((kind, message)) = &self.failure {
+            return Err(io::Error::new(*kind, message.clone()));
+        }
         let block_bytes = self.plan.map_or(BLOCK_BYTES, |plan| plan.block_bytes);
         let enough = bytes.len() + block_bytes.div_ceil(2);
         let mut wanted = block_bytes;
@@ -213,7 +219,10 @@ impl<R: BufRead> Ahead<R> {
             match read {
                 Ok(length) => self.at_end_of_file = length == 0,
                 Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
-                Err(error) => return Err(error),
+                Err(error) => {
+                    self.failure = Some((error.kind(), error.to_string()));
+                    return Err(error);
+                }
             }
         }
         Ok(())
