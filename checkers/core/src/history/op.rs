@@ -19,6 +19,12 @@ pub enum Datum {
 impl Datum {
     /// Reads the canonical form of a JSON value; text that is no JSON stands for itself.
     pub fn from_json_text(text: &str) -> Self {
+        let is_plain = |byte| (byte >= b' ') & (byte != b'"') & (byte != b'\\');
+        if let Some(inside) = text.strip_prefix('"').and_then(|rest| rest.strip_suffix('"'))
+            && inside.bytes().fold(true, |all, byte| all & is_plain(byte))
+        {
+            return Self::Json(Box::new(inside.into()));
+        }
         match serde_json::from_str(text) {
             Ok(json) => Self::from_json(json),
             Err(_) => Self::Json(Box::new(serde_json::Value::String(text.to_owned()))),
@@ -84,4 +90,19 @@ pub enum Outcome {
     Fail(Cow<'static, str>),
     /// Nobody knows.
     Info(Cow<'static, str>),
+}
+
+#[cfg(test)]
+mod tests {
+    use super::Datum;
+
+    #[test]
+    fn a_string_is_read_as_by_the_json_parser() {
+        for character in '\0'..'\u{100}' {
+            for text in [format!("\"{character}"), format!("\"a{character}n\"")] {
+                let json = serde_json::from_str(&text).unwrap_or_else(|_| text.as_str().into());
+                assert_eq!(Datum::from_json_text(&text), Datum::from_json(json), "{text}");
+            }
+        }
+    }
 }
