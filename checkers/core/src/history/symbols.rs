@@ -98,6 +98,20 @@ impl Symbols {
         }
     }
 
+    /// Loads the slots of another table's names, so that their cache misses overlap.
+    pub(super) fn prefetch(&self, names: &Self) {
+        let Some(mask) = self.slots.len().checked_sub(1) else { return };
+        let slots = names.slots.iter().map(|name| self.slots[name.hash as usize & mask].hash);
+        std::hint::black_box(slots.fold(0, |all, hash| all ^ hash));
+    }
+
+    /// Forgets every name, and keeps the memory.
+    pub(super) fn clear(&mut self) {
+        self.texts.clear();
+        self.ends.clear();
+        self.slots.fill(Slot::default());
+    }
+
     fn grow(&mut self) {
         let slots = (self.slots.len() * 2).max(SLOTS_MIN);
         let old = std::mem::replace(&mut self.slots, vec![Slot::default(); slots]);

@@ -117,10 +117,11 @@ impl<R: BufRead> Forms<R> {
         self.lexer.extend(length);
     }
 
-    /// Goes to the next token without reading it, as far as it is at hand; gives its place.
-    pub(in crate::history) fn begin(&mut self) -> Place {
+    /// Goes to the next token without reading it, as far as it is at hand; gives its place, unless
+    /// what is at hand ends in a comment.
+    pub(in crate::history) fn begin(&mut self) -> Option<Place> {
         self.lexer.begin();
-        self.place()
+        (!self.lexer.in_comment).then(|| self.place())
     }
 
     /// Passes so many lines, which the reader has at hand.

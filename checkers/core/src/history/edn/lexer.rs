@@ -120,7 +120,7 @@ pub(super) struct Lexer<R> {
     token_line: usize,
     token_line_start: usize,
     at_end_of_file: bool,
-    in_comment: bool,
+    pub(super) in_comment: bool,
 }
 
 /// A token and its length; nothing when the window ends before it does.

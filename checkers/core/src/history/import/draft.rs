@@ -1,5 +1,6 @@
 //! What a file says of one event, before any rule was asked.
 
+use super::names::Names;
 use crate::history::edn::{Fault, Place};
 use crate::history::jsonl::fast::Plain;
 use crate::history::{Datum, EventType, NOTHING, NilAnswer, Process, Shape, Symbol, Symbols};
@@ -67,18 +68,27 @@ impl Draft {
     }
 
     /// What an event says that is written plainly, and its length; its place is known already.
-    pub(super) fn take(&mut self, event: &Plain, text: &[u8]) -> Option<usize> {
+    pub(super) fn take(
+        &mut self,
+        event: &Plain,
+        value_text: &[u8],
+        names: &mut Names,
+    ) -> Option<usize> {
         if event.value == Shape::Text {
-            let value = std::str::from_utf8(event.value_text(text)).ok()?;
+            let value = std::str::from_utf8(value_text).ok()?;
             self.value_text.clear();
             self.value_text.push_str(value);
         }
+        let process = match event.process.and_then(Process::number) {
+            Some(number) => Some(names.number(number)?),
+            None => event.process,
+        };
         let Place { line, column } = self.place;
         let place = |start: u32| Place { line, column: column + start as usize };
         let starts = event.starts;
         self.index = event.index.map(|is| At { is, place: place(starts.index) });
         self.time_ns = event.time_ns.map(|is| At { is, place: place(starts.time) });
-        self.process = event.process.map(|is| At { is, place: place(starts.process) });
+        self.process = process.map(|is| At { is, place: place(starts.process) });
         self.kind = event.kind.map(|is| At { is, place: place(starts.kind) });
         self.value = At { is: event.value, place: place(starts.value) };
         (self.f, self.key, self.node, self.error) = (event.f, event.key, event.node, event.error);

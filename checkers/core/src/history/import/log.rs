@@ -20,7 +20,7 @@ use super::draft::{At, Draft};
 use super::maps::{kind, process, word};
 use super::rules::Rules;
 use crate::history::edn::{Dialect, Fallible, Fault, Forms, Place, Token};
-use crate::history::jsonl::LINE_BYTES_MAX;
+use crate::history::jsonl::{LINE_BYTES_MAX, fast};
 use crate::history::{Event, EventType, NOTHING, Process, Shape};
 use serde::Deserialize;
 use std::borrow::Cow;
@@ -51,6 +51,11 @@ pub(super) struct LogEvents<R> {
     lines: Lines,
     forms: Forms<Cursor<Vec<u8>>>,
     draft: Draft,
+    /// The value of the last plain operation.
+    value_json: Vec<u8>,
+    /// Turns the short cut off, to compare it with the strict reader.
+    #[cfg(test)]
+    pub(super) is_strict: bool,
     pub(super) rules: Rules,
 }
 
@@ -58,13 +63,28 @@ impl<R: BufRead> LogEvents<R> {
     pub(super) fn new(reader: R, rules: Rules) -> Self {
         let forms = Forms::new(Cursor::new(Vec::new()), Dialect::Edn);
         let (line, draft) = (Vec::new(), Draft::new());
-        Self { reader, line, number: 0, lines: Lines::Unseen, forms, draft, rules }
+        Self {
+            reader,
+            line,
+            number: 0,
+            lines: Lines::Unseen,
+            forms,
+            draft,
+            value_json: Vec::new(),
+            #[cfg(test)]
+            is_strict: false,
+            rules,
+        }
     }
 
     pub(super) fn next_event(&mut self) -> Fallible<Option<Event>> {
         while self.next_line()? {
             let Some(start) = self.operation()? else { continue };
             let place = Place { line: self.number, column: start + 1 };
+            self.draft.begin(place);
+            if self.plain_event(start).is_some() {
+                return self.rules.admit(&self.draft).map(Some);
+            }
             let text = self.forms.restart(place);
             text.set_position(0);
             text.get_mut().clear();
@@ -129,9 +149,19 @@ impl<R: BufRead> LogEvents<R> {
         Ok(message(&self.line).filter(|&start| begins(&self.line[start..])))
     }
 
+    /// Takes an operation that is written plainly, from this byte of the line on.
+    fn plain_event(&mut self, start: usize) -> Option<()> {
+        #[cfg(test)]
+        if self.is_strict {
+            return None;
+        }
+        let Self { line, draft, value_json, rules, .. } = self;
+        let event = fast::edn::logged(&line[start..], &mut rules.symbols, value_json)?;
+        draft.take(&event, value_json, &mut rules.names).map(drop)
+    }
+
     fn event(&mut self, place: Place) -> Fallible<Event> {
         let Self { forms, draft, rules, .. } = self;
-        draft.begin(place);
         let token = forms.next()?;
         let process = process(forms, token, &mut rules.names)?;
         draft.process = Some(At { is: process, place });
@@ -188,7 +218,7 @@ pub(super) fn names_a_logger(text: &[u8]) -> bool {
 /// `m`.
 pub(super) fn without_colours(line: &[u8]) -> Cow<'_, [u8]> {
     const ESCAPE: u8 = 0x1b;
-    if !line.contains(&ESCAPE) {
+    if memchr::memchr(ESCAPE, line).is_none() {
         return Cow::Borrowed(line);
     }
     let mut plain = Vec::with_capacity(line.len());
@@ -221,7 +251,7 @@ fn trim_start(mut text: &[u8]) -> &[u8] {
 /// Where the message begins in a line of a logger of operations.
 fn message(line: &[u8]) -> Option<usize> {
     let behind = |name: &&[u8]| {
-        let at = line.windows(name.len()).position(|window| window == *name)?;
+        let at = memchr::memchr_iter(name[0], line).find(|&at| line[at..].starts_with(name))?;
         Some(at + name.len())
     };
     let rest = &line[LOGGERS.iter().find_map(behind)?..];

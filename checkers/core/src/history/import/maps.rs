@@ -35,8 +35,11 @@ pub(super) struct MapEvents<R> {
     within: Within,
     maps: Maps,
     /// Whether fields have other names than ours, so that nothing is plain.
-    loosely: bool,
+    pub(super) loosely: bool,
     order: Order,
+    plain_edn: fast::edn::Maps,
+    /// The value of the last plain event in EDN.
+    value_json: Vec<u8>,
     pieces: Pieces,
     /// The fields of the first map that hold lists of maps: it may only wrap the history.
     lists: Vec<String>,
@@ -165,6 +168,8 @@ impl<R: BufRead> MapEvents<R> {
             maps,
             loosely: false,
             order: Order::default(),
+            plain_edn: fast::edn::Maps::default(),
+            value_json: Vec::new(),
             pieces,
             lists: Vec::new(),
             rules,
@@ -241,7 +246,7 @@ impl<R: BufRead> MapEvents<R> {
             return;
         }
         loop {
-            let Place { line, .. } = self.forms.begin();
+            let Some(Place { line, .. }) = self.forms.begin() else { return };
             let offset_bytes = self.forms.start_bytes() as u64;
             let Some(mut known) = self.forms.reader_mut().known(offset_bytes) else { return };
             let taken = self.rules.admit_known(&mut known, events);
@@ -346,7 +351,7 @@ impl<R: BufRead> MapEvents<R> {
     fn map(&mut self) -> Fallible<()> {
         self.draft.begin(self.forms.place());
         let plain = self.maps == Maps::Events && !self.loosely;
-        if plain && self.forms.dialect() == Dialect::Json && self.plain_event().is_some() {
+        if plain && self.plain_event().is_some() {
             return Ok(());
         }
         let (mut exact, mut loose) = (0u32, 0u32);
@@ -413,21 +418,21 @@ impl<R: BufRead> MapEvents<R> {
 
     /// Takes an event that is written plainly, and known before or whole in the window.
     fn plain_event(&mut self) -> Option<()> {
-        let Self { forms, draft, rules, order, .. } = self;
-        let (symbols, offset_bytes) = (&mut rules.symbols, forms.start_bytes() as u64);
-        let bytes_max = forms.at_hand().len();
-        let length = match forms.reader_mut().event(offset_bytes, bytes_max, symbols) {
-            Some((event, text)) => draft.take(&event, text)?,
-            None => {
-                let text = forms.at_hand();
-                draft.take(&fast::event(text, Values::Canonical, order, symbols)?, text)?
-            }
-        };
-        if let Some(process) = &mut draft.process
-            && let Some(number) = process.is.number()
+        let Self { forms, draft, rules, order, plain_edn, value_json, .. } = self;
+        let Rules { symbols, names, .. } = rules;
+        let (offset_bytes, bytes_max) = (forms.start_bytes() as u64, forms.at_hand().len());
+        let length = if forms.dialect() == Dialect::Edn {
+            let event = plain_edn.event(forms.at_hand(), symbols, value_json)?;
+            draft.take(&event, value_json, names)?
+        } else if let Some((event, text)) =
+            forms.reader_mut().event(offset_bytes, bytes_max, symbols)
         {
-            process.is = rules.names.number(number)?;
-        }
+            draft.take(&event, event.value_text(text), names)?
+        } else {
+            let text = forms.at_hand();
+            let event = fast::event(text, Values::Canonical, order, symbols)?;
+            draft.take(&event, event.value_text(text), names)?
+        };
         forms.extend(length);
         Some(())
     }

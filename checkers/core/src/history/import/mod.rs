@@ -24,6 +24,8 @@ mod log;
 mod maps;
 mod names;
 mod pieces;
+#[cfg(test)]
+mod plain_edn_tests;
 mod rules;
 #[cfg(test)]
 mod tests;
@@ -92,6 +94,7 @@ pub fn read_with_fields(
     let reader = match format {
         Format::Jsonl => Ahead::new(reader, Values::Interned, true),
         Format::Json => Ahead::new(reader, Values::Canonical, !options.independent),
+        Format::Edn if !options.independent => Ahead::new(reader, Values::Edn, true),
         Format::Edn | Format::JepsenLog => Ahead::alone(reader),
     };
     read_all(Events::over(reader, name, format, options).with_fields(fields), format)

@@ -167,7 +167,11 @@ impl<R: BufRead> Ahead<R> {
         }
         let Some(receiver) = self.under_way.pop_front() else { return Ok(false) };
         let receiver = receiver.into_inner().expect("it was never locked");
-        self.back.push_back(receiver.recv().expect("a block comes back"));
+        let block = receiver.recv().expect("a block comes back");
+        // A reader that never asks for events must not keep the whole file in memory.
+        let is_passed = |old: &mut Block| old.end() + (BLOCK_BYTES as u64) < block.offset_bytes;
+        self.spare.extend(std::iter::from_fn(|| self.back.pop_front_if(is_passed)));
+        self.back.push_back(block);
         self.at = 0;
         Ok(true)
     }
@@ -280,7 +284,35 @@ impl Block {
         self.lines.clear();
         self.events.clear();
         self.next = 0;
-        self.names = Recent::default();
+        self.names.clear();
+        if values == Values::Edn {
+            self.read_edn();
+        } else {
+            self.read_json(values, in_runs);
+        }
+        self.symbols.clear();
+        self.symbols.resize(self.names.names.len(), None);
+        self
+    }
+
+    /// Finds whole lines only: an event outside of a run has no place for its translated value.
+    fn read_edn(&mut self) {
+        let (mut at, mut maps, mut json) = (0, fast::edn::Maps::default(), Vec::new());
+        while at < self.bytes.len() {
+            let rest = &self.bytes[at..];
+            if let Some(event) = maps.event(rest, &mut self.names, &mut json)
+                && let Some(length) = line_end(&rest[event.length as usize..], Values::Edn)
+            {
+                let end = at + event.length as usize + length;
+                self.lines.push((at, end), &event, &json, &mut self.names);
+                at = end;
+            } else {
+                at += memchr::memchr(b'\n', rest).map_or(rest.len(), |length| length + 1);
+            }
+        }
+    }
+
+    fn read_json(&mut self, values: Values, in_runs: bool) {
         // Values become symbols only when they are taken, in the order of the file.
         let canonical = if values == Values::Any { Values::Any } else { Values::Canonical };
         let (mut at, mut order) = (0, Order::default());
@@ -290,7 +322,7 @@ impl Block {
                 let length = line_end(&rest[event.length as usize..], values);
                 if in_runs
                     && let Some(end) = length.map(|length| at + event.length as usize + length)
-                    && self.lines.push((at, end), &event, rest, &mut self.names)
+                    && self.lines.push((at, end), &event, event.value_text(rest), &mut self.names)
                 {
                     at = end;
                     continue;
@@ -304,9 +336,6 @@ impl Block {
                 at += line.map_or(rest.len(), |length| length + 1);
             }
         }
-        self.symbols.clear();
-        self.symbols.resize(self.names.names.len(), None);
-        self
     }
 
     fn event(

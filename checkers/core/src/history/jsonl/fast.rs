@@ -12,6 +12,8 @@
 //! nothing here reports an error, and what is taken here gives exactly what the strict readers
 //! would give (property tests hold them against each other).
 
+pub(in crate::history) mod edn;
+
 use super::order::{Field, Order};
 use super::scan::{self, Word};
 use crate::history::assumptions::is_operand;
@@ -72,6 +74,8 @@ pub(in crate::history) enum Values {
     Canonical,
     /// Any JSON, left where it is, for whoever takes it apart.
     Any,
+    /// The event is EDN, and its value is translated: see [`edn`].
+    Edn,
 }
 
 /// Who gives names their symbols.
@@ -167,18 +171,7 @@ fn fields<'a>(bytes: &'a [u8], values: Values, order: &mut Order) -> Option<Fiel
     let starts = &mut plain.starts;
     let (mut last, mut seen) = (Field::End, 0);
     loop {
-        let field = match order.next(last, bytes, cursor.at) {
-            Some((field, length)) => {
-                cursor.at += length;
-                field
-            }
-            None => {
-                let from = cursor.at;
-                let field = cursor.aside(|cursor| cursor.next_field(last == Field::End))?;
-                order.learn(last, field, &bytes[from..cursor.at]);
-                field
-            }
-        };
+        let field = cursor.field(order, last, Cursor::next_field)?;
         // A field that comes again is for the strict reader; those that mean nothing may.
         if seen & field.bit() != 0 {
             return None;
@@ -223,6 +216,12 @@ fn fields<'a>(bytes: &'a [u8], values: Values, order: &mut Order) -> Option<Fiel
     // The places above are right if this one is.
     plain.length = u32::try_from(cursor.at).ok()?;
     Some(Fields { f, key, node, error, plain })
+}
+
+/// Only the strict readers look at the marks of final reads, nil answers and keys, and at misplaced
+/// arguments and results.
+fn needs_strict_reader(field: &[u8]) -> bool {
+    matches!(field, b"final?" | b"nil-means" | b"independent?") || is_operand(field)
 }
 
 #[derive(Clone, Copy)]
@@ -280,6 +279,24 @@ impl<'a> Cursor<'a> {
         Some(())
     }
 
+    /// Enters the field behind `last`: as in the events before, or else by `search`.
+    #[inline(always)]
+    fn field(
+        &mut self,
+        order: &mut Order,
+        last: Field,
+        search: impl FnOnce(&mut Self, bool) -> Option<Field>,
+    ) -> Option<Field> {
+        if let Some((field, length)) = order.next(last, self.bytes, self.at) {
+            self.at += length;
+            return Some(field);
+        }
+        let from = self.at;
+        let field = self.aside(|cursor| search(cursor, last == Field::End))?;
+        order.learn(last, field, &self.bytes[from..self.at]);
+        Some(field)
+    }
+
     /// Goes from behind a value to the next one, or over the end of the event. What means nothing
     /// here is entered at its name.
     fn next_field(&mut self, first: bool) -> Option<Field> {
@@ -304,10 +321,7 @@ impl<'a> Cursor<'a> {
     /// Goes over a field that means nothing here.
     fn other(&mut self) -> Option<()> {
         let start = self.at;
-        // Only the strict readers look at the marks of final reads, nil answers and keys, and at
-        // misplaced arguments and results.
-        let name = self.inside()?;
-        if matches!(name, b"final?" | b"nil-means" | b"independent?") || is_operand(name) {
+        if needs_strict_reader(self.inside()?) {
             return None;
         }
         self.skip(b":")?;

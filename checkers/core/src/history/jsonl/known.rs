@@ -49,7 +49,7 @@ impl Lines {
         &mut self,
         (start, end): (usize, usize),
         event: &Plain,
-        text: &[u8],
+        value_text: &[u8],
         names: &mut impl Names,
     ) -> bool {
         let (Some(process), Some(kind), Some(f)) = (event.process, event.kind, event.f) else {
@@ -57,7 +57,7 @@ impl Lines {
         };
         let value = match event.value {
             Shape::Small(value) => value,
-            Shape::Text => match names.symbol(event.value_text(text)) {
+            Shape::Text => match names.symbol(value_text) {
                 Some(value) => Value::Interned(value),
                 None => return false,
             },
@@ -170,6 +170,9 @@ impl Known<'_> {
     pub(in crate::history) fn event(&mut self, at: usize, symbols: &mut Symbols) -> Event {
         let mut event = self.rows[at];
         let names = &mut self.symbols;
+        if self.first + at == 0 {
+            symbols.prefetch(names.names);
+        }
         if names.value_first
             && let Value::Interned(value) = &mut event.value
         {

@@ -29,6 +29,13 @@ impl Default for Recent {
     }
 }
 
+impl Recent {
+    pub(super) fn clear(&mut self) {
+        self.names.clear();
+        self.places.fill(Default::default());
+    }
+}
+
 impl Short {
     #[inline(always)]
     fn of(text: &[u8]) -> Option<Self> {
