@@ -121,6 +121,10 @@ impl<'a> Builder<'a> {
             piece_lengths: Vec::new(),
             compared_bytes: 0,
         };
+        // A table that grows hashes its texts again.
+        let count = |is: fn(&KvOp) -> bool| part.ops.iter().filter(|timed| is(&timed.op)).count();
+        builder.bases.reserve(count(|op| matches!(op, KvOp::Put(_))));
+        builder.pieces.reserve(count(|op| matches!(op, KvOp::Append(_))));
         for (at, timed) in (0..).zip(&part.ops) {
             match &timed.op {
                 KvOp::Put(content) => builder.base(content),
@@ -141,8 +145,9 @@ impl<'a> Builder<'a> {
             Some(lists) => lists,
             None => return unfit("the values are neither all strings nor all lists"),
         };
-        builder.texts =
-            builder.pieces.iter().filter_map(|(piece, at)| Some((text_of(piece)?, *at))).collect();
+        let texts = builder.pieces.iter().filter_map(|(piece, at)| Some((text_of(piece)?, *at)));
+        builder.texts.reserve(builder.pieces.len());
+        builder.texts.extend(texts);
         builder.base_lengths = ascending(builder.bases.keys().map(Content::len));
         builder.piece_lengths = ascending(builder.texts.keys().map(|text| text.len()));
         if builder.piece_lengths.first() == Some(&0) {
@@ -171,6 +176,7 @@ impl<'a> Builder<'a> {
     fn chain(mut self) -> Result<Chain, Chain> {
         let part = self.part;
         let mut found: FxHashMap<&Content, u32> = FxHashMap::default();
+        found.reserve(self.values as usize);
         for (at, timed) in (0..).zip(&part.ops) {
             if let (KvOp::Get(content) | KvOp::Cas(content, _), false) =
                 (&timed.op, timed.is_optional())
@@ -269,12 +275,11 @@ impl<'a> Builder<'a> {
         // By place, from the end: in how many ways the rest is pieces, and the piece there.
         let mut rest: Vec<(u8, u32, usize)> = vec![(0, 0, 0); text.len() + 1];
         rest[text.len()].0 = 1;
-        for from in (0..text.len()).rev() {
-            for &length in &self.piece_lengths {
-                let Some(piece) = text.get(from..from + length) else { continue };
-                let after = rest[from + length].0;
-                let known = (after > 0).then(|| self.texts.get(piece)).flatten();
-                if let Some(&append) = known {
+        for end in (1..=text.len()).rev() {
+            let after @ 1.. = rest[end].0 else { continue };
+            for &length in self.piece_lengths.iter().take_while(|length| **length <= end) {
+                let from = end - length;
+                if let Some(&append) = text.get(from..end).and_then(|it| self.texts.get(it)) {
                     rest[from] = ((rest[from].0 + after).min(2), append, length);
                 }
             }
@@ -282,14 +287,11 @@ impl<'a> Builder<'a> {
         let mut ways = 0_u64;
         let mut one = None;
         for &length in &self.base_lengths {
-            let Some(start) = text.get(..length) else { continue };
-            let base = Content::Text(start.into());
-            let bases = if length == 0 { vec![base, Content::Nil] } else { vec![base] };
-            for base in bases.into_iter().filter(|base| self.bases.contains_key(base)) {
-                if rest[length].0 > 0 {
-                    ways += u64::from(rest[length].0);
-                    one = Some((base, length));
-                }
+            let Some(start) = text.get(..length).filter(|_| rest[length].0 > 0) else { continue };
+            let bases = [Some(Content::Text(start.into())), (length == 0).then_some(Content::Nil)];
+            for base in bases.into_iter().flatten().filter(|base| self.bases.contains_key(base)) {
+                ways += u64::from(rest[length].0);
+                one = Some((base, length));
             }
         }
         let Some((base, mut from)) = one else { return Err(self.unheard(at)) };
