@@ -4,9 +4,10 @@ use super::engine::NEVER;
 use super::model::{Answer, Call, Misfit, Model, Part, Timed};
 use super::semantics::{Open, Semantics};
 use checkers_core::history::pairing::Operation;
-use checkers_core::history::{Datum, EventType, History, Symbol};
+use checkers_core::history::{Datum, EventType, History, Symbol, Value};
 use rustc_hash::FxHashMap;
 use std::collections::hash_map::Entry;
+use std::hint::black_box;
 
 /// Why a history is none of an object.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -43,6 +44,15 @@ pub(super) struct Calls<Op> {
     pub(super) indeterminate: usize,
 }
 
+impl<Op> Calls<Op> {
+    /// Operations that certainly happened, indeterminate ones, and those of them that matter.
+    pub(super) fn counts(&self) -> [usize; 3] {
+        let ops = || self.parts.iter().flat_map(|part| &part.ops);
+        let optional = ops().filter(|op| op.is_optional()).count();
+        [ops().count() - optional, self.indeterminate, optional]
+    }
+}
+
 /// Reads a history as one of this model; an error says which operation is none of it.
 pub(super) fn read<M: Model>(
     history: &History,
@@ -55,6 +65,45 @@ pub(super) fn read<M: Model>(
         return Err(Unfit::Nothing);
     }
     Ok(Calls { parts: reader.parts, indeterminate })
+}
+
+/// Reads the operations of one key, for a model whose parts are its keys.
+pub(super) fn read_key<M: Model>(
+    history: &History,
+    model: &M,
+    semantics: &Semantics,
+    key: Option<&Datum>,
+    operations: &[Operation],
+) -> Result<Part<M::Op>, Unfit> {
+    let mut ops = Vec::with_capacity(operations.len());
+    let batches = operations.chunks(PREFETCHED_OPERATIONS);
+    for &operation in batches.inspect(|batch| prefetch(history, batch)).flatten() {
+        let call = call(history, operation, key);
+        let op = model
+            .read(&call)
+            .map_err(|misfit| complaint(operation.invoke_index(), call.f, &misfit))?;
+        let Timed { invoke, ret, info, .. } = time(history, operation);
+        if ret != NEVER || semantics.open != Open::NeverHappened {
+            ops.extend(op.map(|op| Timed { op, invoke, ret, info }));
+        }
+    }
+    Ok(Part { name: key.map(|key| key.to_json().to_string()), ops })
+}
+
+const PREFETCHED_OPERATIONS: usize = 64;
+
+/// The events and values of a key are scattered. In short loops, their cache misses overlap.
+fn prefetch(history: &History, operations: &[Operation]) {
+    let indices = operations.iter().flat_map(|operation| {
+        [operation.invoke_index(), operation.complete_index().unwrap_or_default()]
+    });
+    let events = indices.map(|index| &history.events()[index]);
+    events.clone().for_each(|event| _ = black_box(*event));
+    events.for_each(|event| {
+        if let Value::Interned(symbol) = event.value {
+            black_box(history.text(symbol).bytes().next());
+        }
+    });
 }
 
 /// What a model makes of recorded operations, one after another.

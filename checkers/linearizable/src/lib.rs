@@ -62,6 +62,9 @@ pub fn check(
     semantics: &Semantics,
     budget: &Budget<'_>,
 ) -> Judgement {
+    if object == Object::Kv {
+        return objects::kv::by_key::check(&Question { claim, semantics }, history, budget);
+    }
     let with_cas = object != Object::Register;
     let others = ByModel { claim, history, semantics, budget };
     match objects::with_model(object, semantics, others) {
@@ -206,7 +209,7 @@ pub fn check_model<M: Model>(
     let rounds = Rounds::run(parts.len(), budget, false, &|part, limits| {
         decide(model, &parts[part], limits)
     });
-    conclude(&question, history, model, &calls, &rounds, budget)
+    conclude(&question, history, model, parts, calls.counts(), &rounds, budget)
 }
 
 /// The judgement once the parts have been searched, with the evidence against an illegal one.
@@ -214,11 +217,11 @@ fn conclude<M: Model>(
     question: &Question<'_>,
     history: &History,
     model: &M,
-    calls: &calls::Calls<M::Op>,
+    parts: &[Part<M::Op>],
+    counts: [usize; 3],
     rounds: &Rounds,
     budget: &Budget<'_>,
 ) -> Judgement {
-    let parts = &calls.parts;
     let mut illegal = rounds
         .illegal()
         .map(|part| {
@@ -234,23 +237,24 @@ fn conclude<M: Model>(
         unknown(rounds, budget, |part| (parts[part].name.as_deref(), required(&parts[part])))
             .map_or(Verdict::Valid, |why| Verdict::Unknown { why })
     };
-    let required: usize = parts.iter().map(required).sum();
-    let optional = parts.iter().map(|part| part.ops.len()).sum::<usize>() - required;
-    let counts = [required, calls.indeterminate, optional];
     question.judgement(verdict, figures(rounds, counts, |part| parts[part].name.as_deref()))
 }
 
 /// One part: at sight if the model can, else by search.
 fn decide<M: Model>(model: &M, part: &Part<M::Op>, limits: &engine::Limits<'_>) -> Found {
-    let at_sight =
-        |outcome| Found { outcome, engine: Engine::Monitor, configurations: 0, order: None };
-    match model.monitor(part) {
-        Monitored::Legal if !limits.order => at_sight(Outcome::Legal),
-        Monitored::Illegal { .. } => at_sight(Outcome::Illegal),
-        Monitored::Unfit(_) | Monitored::Legal => {
-            frontier::search(model, part, &[model.initial()], limits)
-        }
-    }
+    at_sight(model, part)
+        .filter(|found| !limits.order || found.outcome == Outcome::Illegal)
+        .unwrap_or_else(|| frontier::search(model, part, &[model.initial()], limits))
+}
+
+/// What the model's monitor decides. It gives no order.
+fn at_sight<M: Model>(model: &M, part: &Part<M::Op>) -> Option<Found> {
+    let outcome = match model.monitor(part) {
+        Monitored::Legal => Outcome::Legal,
+        Monitored::Illegal { .. } => Outcome::Illegal,
+        Monitored::Unfit(_) => return None,
+    };
+    Some(Found { outcome, engine: Engine::Monitor, configurations: 0, order: None })
 }
 
 /// What is asked of a history.

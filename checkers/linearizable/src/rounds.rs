@@ -18,7 +18,14 @@ const SHARE_CONFIGURATIONS_MIN: u64 = 1_000;
 
 /// The first share is at most this, and each later one four times the last: however large the
 /// budget is, one hopeless part does not keep the others waiting for their first turn.
-const SHARE_CONFIGURATIONS_FIRST: u64 = 1 << 22;
+pub(super) const SHARE_CONFIGURATIONS_FIRST: u64 = 1 << 22;
+
+const UNDECIDED: Found = Found {
+    outcome: Outcome::Spent { placed: 0 },
+    engine: Engine::Search,
+    configurations: 0,
+    order: None,
+};
 
 /// The parts' outcomes so far, and what they cost.
 #[derive(Debug)]
@@ -49,17 +56,27 @@ impl Rounds {
         order: bool,
         decide: &(dyn Fn(usize, &Limits<'_>) -> Found + Sync),
     ) -> Self {
-        let undecided = Found {
-            outcome: Outcome::Spent { placed: 0 },
-            engine: Engine::Search,
-            configurations: 0,
-            order: None,
-        };
-        let mut rounds = Self {
-            found: vec![undecided; parts],
-            configurations: 0,
-            left: budget.configurations_max,
-        };
+        Self::resume(first_share, vec![UNDECIDED; parts], budget, order, decide)
+    }
+
+    /// Rounds for the parts whose outcome is not known yet.
+    pub(super) fn run_after(
+        known: Vec<Option<Found>>,
+        budget: &Budget<'_>,
+        decide: &(dyn Fn(usize, &Limits<'_>) -> Found + Sync),
+    ) -> Self {
+        let found = known.into_iter().map(|found| found.unwrap_or(UNDECIDED)).collect();
+        Self::resume(SHARE_CONFIGURATIONS_FIRST, found, budget, false, decide)
+    }
+
+    fn resume(
+        first_share: u64,
+        found: Vec<Found>,
+        budget: &Budget<'_>,
+        order: bool,
+        decide: &(dyn Fn(usize, &Limits<'_>) -> Found + Sync),
+    ) -> Self {
+        let mut rounds = Self { found, configurations: 0, left: budget.configurations_max };
         let mut share_before = 0_u64;
         loop {
             let undecided: Vec<usize> = rounds.spent().map(|(part, _)| part).collect();

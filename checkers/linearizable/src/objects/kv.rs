@@ -18,6 +18,7 @@
 //! The procedure of its own ([`chain`]): keys without append, and keys where one can see of every
 //! value how it came about, are registers. For the others, [`seen`] leaves few states to search.
 
+pub(crate) mod by_key;
 mod chain;
 mod seen;
 

@@ -145,7 +145,8 @@ impl Adapter<'_> {
             |number: usize, limits: &Limits<'_>| self.search(&calls.parts[number], history, limits);
         let rounds = Rounds::run_from(FIRST_SHARE, calls.parts.len(), self.budget, false, &search);
         let budget = Budget { configurations_max: EVIDENCE_CONFIGURATIONS_MAX, ..*self.budget };
-        let mut judgement = conclude(question, history, self, &calls, &rounds, &budget);
+        let mut judgement =
+            conclude(question, history, self, &calls.parts, calls.counts(), &rounds, &budget);
         let sample = self.take_sample();
         self.verify_determinism(&sample);
         match (self.failure.get(), &mut judgement.verdict) {
