@@ -1,9 +1,9 @@
 //! Who decides a key: the engines' turns.
 //!
 //! ```text
-//!   zones --> search, while it advances   --> sight --> [ the leader    a turn            ]*
-//!             as on a legal history without             [ the other     an eighth of it   ]
-//!             many choices                              [ refute        an eighth of it   ]
+//!   zones --> search, while it advances   --> sight --> beam --> [ the leader    a turn            ]*
+//!             as on a legal history without                      [ the other     an eighth of it   ]
+//!             many choices                                       [ refute        an eighth of it   ]
 //! ```
 //!
 //! The depth-first search is lucky with many indeterminate operations, the breadth-first frontier
@@ -12,7 +12,7 @@
 //! is counted in configurations, so the same engine decides on every machine.
 
 use super::super::engine::{Engine, Found, Limits, Outcome};
-use super::frontier::{End, Frontier};
+use super::frontier::{End, Frontier, beam};
 use super::op::Problem;
 use super::refute::{self, Tried};
 use super::search::Search;
@@ -177,6 +177,9 @@ impl<'a> Race<'a> {
         if self.refuted.is_some() {
             return self.found(Outcome::Illegal, Engine::Zones);
         }
+        if let Some(found) = self.beam() {
+            return found;
+        }
         self.frontier = Some(Frontier::new(view::whole(self.problem)));
         let mut leader = Racer::Frontier;
         loop {
@@ -244,7 +247,7 @@ impl<'a> Race<'a> {
         let after = (search.placed_max() as u64 * 2, search.configurations);
         self.search_pace = Pace::between(before, after);
         self.placed_max = search.placed_max();
-        self.stuck_at = search.stuck_at();
+        self.stuck_at = self.stuck_at.max(search.stuck_at());
         let order = (outcome == Outcome::Legal && self.limits.order).then(|| search.order());
         let exhausted = search.configurations < configurations_max && !self.limits.stopped();
         match outcome {
@@ -257,6 +260,21 @@ impl<'a> Race<'a> {
             }
             decided => Some(Found { order, ..self.found(decided, Engine::Search) }),
         }
+    }
+
+    /// The beam gives no order and cannot refute, so it leaves half of the budget to the others.
+    fn beam(&mut self) -> Option<Found> {
+        let configurations_max = self.left() / 2;
+        let is_short = self.problem.ops.len() <= NARROWED_OPS_MIN;
+        if self.limits.order || is_short || configurations_max == 0 {
+            return None;
+        }
+        let bytes_max = self.limits.bytes_max / 4;
+        let limits = Limits { configurations_max, bytes_max, ..self.limits };
+        let probe = beam::probe(view::whole(self.problem), &limits);
+        self.others += probe.configurations;
+        self.stuck_at = self.stuck_at.max(probe.stuck_at.unwrap_or(0));
+        probe.is_legal.then(|| self.found(Outcome::Legal, Engine::Frontier))
     }
 
     fn frontier(&mut self, turn: u64) -> Option<Found> {

@@ -29,6 +29,8 @@
 //!
 //! Shortcut: at most 128 operations can be open at once, optional ones counted for ever.
 
+pub(super) mod beam;
+
 use super::super::engine::Limits;
 use super::op::{Effect, KeyOp, NEVER, ValueId};
 use super::view::View;
@@ -152,23 +154,26 @@ impl Frontier {
 
     /// Goes on until it is decided or the limits, which count from the start, are spent.
     pub(super) fn run(&mut self, limits: &Limits<'_>) -> End {
-        while let Some(&(event, at)) = self.events.get(self.cursor) {
-            let op = self.ops[at as usize];
-            if event == op.invoke {
-                let Some(slot) = self.open.invoke(&op) else { return End::Wide };
-                self.slots[at as usize] = slot;
-                self.settle_new(slot, &op);
-            } else {
-                if !self.complete(self.slots[at as usize], limits) {
-                    return End::Spent;
-                }
-                if self.configs.is_empty() {
-                    return End::Dead { event };
-                }
+        loop {
+            if let Some(end) = self.pass_event(limits) {
+                return end;
             }
-            self.cursor += 1;
         }
-        End::Alive
+    }
+
+    /// Passes the next event, unless the limits or the slots do not suffice.
+    fn pass_event(&mut self, limits: &Limits<'_>) -> Option<End> {
+        let Some(&(event, at)) = self.events.get(self.cursor) else { return Some(End::Alive) };
+        let op = self.ops[at as usize];
+        if event == op.invoke {
+            let Some(slot) = self.open.invoke(&op) else { return Some(End::Wide) };
+            self.slots[at as usize] = slot;
+            self.settle_new(slot, &op);
+        } else if !self.complete(self.slots[at as usize], limits) {
+            return Some(End::Spent);
+        }
+        self.cursor += 1;
+        (event != op.invoke && self.configs.is_empty()).then_some(End::Dead { event })
     }
 
     /// An operation was invoked that may be settled by what the state is already.
@@ -300,7 +305,12 @@ impl Open {
             return None;
         }
         let slot = self.free.trailing_zeros() as usize;
-        self.free &= self.free - 1;
+        self.occupy(slot, op);
+        Some(slot as u8)
+    }
+
+    fn occupy(&mut self, slot: usize, op: &KeyOp) {
+        self.free &= !(1 << slot);
         self.effect[slot] = op.effect;
         self.ret[slot] = op.ret;
         self.earlier_twins[slot] = 0;
@@ -312,7 +322,6 @@ impl Open {
             }
         }
         self.flip(slot);
-        Some(slot as u8)
     }
 
     fn complete(&mut self, slot: u8) {

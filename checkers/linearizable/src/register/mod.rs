@@ -34,7 +34,7 @@ use super::calls::{self, Unfit};
 use super::engine::{Found, Limits};
 use super::linearization::{self, Linearization};
 use super::model::Timed;
-use super::rounds::Rounds;
+use super::rounds::{Rounds, SHARE_CONFIGURATIONS_FIRST};
 use super::semantics::Semantics;
 use super::{Question, figures, unknown};
 use checkers_core::budget::Budget;
@@ -47,6 +47,9 @@ use recorded::Recorded;
 use rustc_hash::FxHashMap;
 use std::sync::OnceLock;
 use view::Window;
+
+/// Each round starts anew, so the first should suffice for a long key that is easy.
+const FIRST_CONFIGURATIONS_PER_OP: u64 = 16;
 
 /// Why a history is none of registers, if it is not.
 pub(super) fn unfit(history: &History, with_cas: bool, semantics: &Semantics) -> Option<Unfit> {
@@ -72,7 +75,9 @@ pub(super) fn check(
     let keys = &split.keys;
     // What refuted a key is where its evidence begins.
     let windows: Vec<OnceLock<Window>> = keys.iter().map(|_| OnceLock::new()).collect();
-    let rounds = Rounds::run(keys.len(), budget, false, &|key, limits| {
+    let longest = keys.iter().map(|key| key.ops.len() as u64).max().unwrap_or(0);
+    let first_share = SHARE_CONFIGURATIONS_FIRST.max(longest * FIRST_CONFIGURATIONS_PER_OP);
+    let rounds = Rounds::run_from(first_share, keys.len(), budget, false, &|key, limits| {
         let (found, window) = decide::refutable(&keys[key].problem(), limits);
         if let Some(window) = window {
             windows[key].set(window).expect("a key is refuted once");
