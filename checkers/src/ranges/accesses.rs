@@ -1,7 +1,7 @@
 //! What each operation does to each of its keys, and histories that are made of such parts.
 
 use checkers_core::history::pairing::Operation;
-use checkers_core::history::{Datum, Event, EventType, History, Process};
+use checkers_core::history::{Datum, Event, EventType, History};
 use checkers_core::ranges::{RangeRequest, SCAN, entries};
 use checkers_core::sorting::SharedSort;
 use serde_json::Value;
@@ -103,37 +103,22 @@ pub(super) struct Part {
     pub(super) result: Value,
 }
 
-/// A history of parts, and the original index of each of its events. Unless they keep their
-/// sessions, they get any idle process, so that one operation can have several parts.
-pub(super) fn project(
-    original: &History,
-    parts: &[Part],
-    keeps_sessions: bool,
-) -> (History, Vec<usize>) {
+/// A history of parts, and the original index of each of its events.
+pub(super) fn project(original: &History, parts: &[Part]) -> (History, Vec<usize>) {
     let mut moments = Vec::new();
     for (number, Part { op, .. }) in parts.iter().enumerate() {
         moments.push((op.invoke_index(), number));
         moments.extend(op.complete_index().map(|index| (index, number)));
     }
     moments.sort_unstable();
-    let (mut history, mut processes) = (History::new(), vec![0; parts.len()]);
-    let (mut idle, mut unused) = (Vec::new(), 0..);
+    let mut history = History::new();
     for &(index, number) in &moments {
         let (event, part) = (original.events()[index], &parts[number]);
-        match event.kind {
-            EventType::Invoke => {
-                processes[number] = idle.pop().or_else(|| unused.next()).unwrap_or(0);
-            }
-            EventType::Info => {}
-            EventType::Ok | EventType::Fail => idle.push(processes[number]),
-        }
-        let process =
-            if keeps_sessions { event.process } else { Process::client(processes[number]) };
         let value = if event.kind == EventType::Ok { &part.result } else { &part.argument };
         let (value, f) =
             (history.compact(&Datum::from_json(value.clone())), history.symbols.intern(part.f));
         let node = event.node.map(|it| history.symbols.intern(original.text(it)));
-        history.push(Event { process, f, value, node, key: None, error: None, ..event });
+        history.push(Event { f, value, node, key: None, error: None, ..event });
     }
     (history, moments.into_iter().map(|(index, _)| index).collect())
 }

@@ -99,7 +99,7 @@ fn check_register(
     if parts.iter().all(|it| it.f == "write" || it.op.outcome(history) != EventType::Ok) {
         return Verdict::Valid;
     }
-    let ((register, indexes), semantics) = (project(history, &parts, true), &Semantics::STRICT);
+    let ((register, indexes), semantics) = (project(history, &parts), &Semantics::STRICT);
     let mut judgement = match weaker {
         Some(model) => consistency::check("", &register, model, semantics, budget),
         None => checkers_linearizable::check("", &register, Object::CasRegister, semantics, budget),

@@ -1,13 +1,12 @@
 //! Registers with deletes, scans and batches.
 //!
 //! A delete writes nil, a scan reads each key of its range, and a batch writes each of its keys. So
-//! the checkers of registers decide each key, and that of transactions decides atomicity.
+//! the checkers of registers decide each key, and a search over all keys decides atomicity.
 
 mod absences;
 pub(crate) mod accesses;
 mod atomicity;
 mod keys;
-mod pending_updates;
 mod scans;
 #[cfg(test)]
 mod tests;

@@ -77,6 +77,12 @@ fn each_planted_bug_has_its_name() {
     ] {
         assert_eq!(judge(script, "linearizable", is_atomic), expected, "{script}");
     }
+    // Either batch explains the first read, and the absent keys rule out both.
+    let both =
+        "batch - [[1,null],[3,31]] ?; batch - [[1,null],[4,41]] ?; read 1 - -; scan - [3,5] []";
+    assert_eq!(judge(both, "linearizable", false), "torn-batch");
+    let without_key = "batch - [[1,null],[2,21]] ?; scan - [1,3] [[2,20]]";
+    assert_eq!(judge(without_key, "causal", true), "non-atomic-scan");
 }
 
 #[test]
