@@ -117,16 +117,19 @@ fn a_cluster_grows_and_shrinks_and_its_planted_bugs_are_found() {
     }
     let steps = "wait 1s; add-member n4; decommission n2; heal; add-member; decommission n3; \
                  add-member n5; wait 1s; end";
-    for (bug, mode, expected, phrase) in [
-        ("none", "join", 0, "5 observed"),
-        ("none", "forget", 1, "n5"),
-        ("returns", "join", 1, "`list` shows n3"),
-        ("lists-n1", "join", 1, "a member twice"),
-        ("lists-8e9e05", "join", 1, "names no node"),
+    for (bug, mode, entry, expected, phrase) in [
+        ("none", "join", "", 0, "5 observed"),
+        ("none", "forget", "", 1, "n5"),
+        ("returns", "join", "", 1, "`list` shows n3"),
+        ("lists-n1", "join", "list-entry = '.+'", 1, "a member twice"),
+        ("lists-8e9e05", "join", "list-entry = '.+'", 1, "names no node"),
+        ("lists-warning", "join", "list-entry = '^[0-9.]+$'", 0, "5 observed"),
+        ("lists-warning", "join", "", 2, "`list-entry`"),
     ] {
         let system = SYSTEM.replace("[vary]", &format!("environment.BUG = '{bug}'\n[vary]"));
         let flags = format!("--on sim --nodes 5 --set vary.mode={mode} --verbose");
-        let (code, text) = run_steps(&format!("{system}{LIST}\ninitial = 3"), &flags, steps);
+        let (code, text) =
+            run_steps(&format!("{system}{LIST}\n{entry}\ninitial = 3"), &flags, steps);
         assert!(code == expected && text.contains(phrase), "{bug} {mode}: {text}");
     }
 }

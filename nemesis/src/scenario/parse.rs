@@ -135,9 +135,7 @@ pub(super) fn default_target(name: &str, roster: &Roster) -> Result<Target, Stri
     match roster.commands.get(name).cloned().flatten() {
         Some(text) => target(&text, roster).map_err(|error| format!("[faults.{name}] on: {error}")),
         // It runs only once, so one node alone would never give the new version a majority.
-        None if roster.procedures.get(name).is_some_and(|it| it.contains("upgrade {name}")) => {
-            Ok(Target::Nodes(roster.candidates.clone()))
-        }
+        None if roster.upgrades_its_target(name) => Ok(Target::Nodes(roster.candidates.clone())),
         None => Ok(Target::OneOf(roster.candidates.clone())),
     }
 }

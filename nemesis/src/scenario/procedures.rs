@@ -2,7 +2,8 @@
 
 use super::parse::default_target;
 use super::{Action, Roster, Scenario, Step, StepKind, Target};
-use std::collections::BTreeSet;
+use crate::registry::Feature;
+use std::collections::{BTreeMap, BTreeSet};
 use targets_core::links::NodeId;
 
 impl Roster {
@@ -27,7 +28,21 @@ impl Roster {
         Ok(Scenario { steps, ..Scenario::default() })
     }
 
-    /// The same for one of its default targets.
+    /// Whether a fault is a procedure that upgrades different nodes for different targets.
+    pub(super) fn upgrades_its_target(&self, name: &str) -> bool {
+        let Some(text) = self.procedures.get(name) else { return false };
+        // A procedure that wrongly names itself would otherwise be parsed without end.
+        let plain = Self { procedures: BTreeMap::new(), ..self.clone() };
+        let upgrades = |node: &NodeId| {
+            let text = text.replace("{name}", &self.labels[usize::from(node.0)].name);
+            let mut steps = Scenario::parse_steps(&text, &plain).unwrap_or_default();
+            steps.retain(|it| it.action().is_some_and(|it| it.0.uses(Feature::Upgrade)));
+            Vec::from_iter(steps.into_iter().map(|it| it.kind))
+        };
+        self.candidates.first().map(upgrades) != self.candidates.last().map(upgrades)
+    }
+
+    /// The steps of a procedure for one of its default targets.
     fn example_of_procedure(&self, name: &str) -> Result<Scenario, String> {
         let nodes = match default_target(name, self)? {
             Target::Nodes(nodes) | Target::OneOf(nodes) => nodes,

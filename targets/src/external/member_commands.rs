@@ -1,14 +1,29 @@
 //! Runs the commands of `[membership]`, and compares the nodes' lists with what those have done.
 
-use super::member_state::{ListShape, MemberState};
+use super::member_state::MemberState;
 use super::membership::{MemberStep, Membership};
 use super::operator::{Operator, StepError, shown};
 use super::steps::{Step, Timeout};
+use regex::{Regex, RegexBuilder};
+use std::collections::BTreeSet;
 use std::sync::{MutexGuard, PoisonError};
 use targets_core::inspection::CommandResult;
 use targets_core::links::NodeId;
 
+#[derive(Debug, thiserror::Error)]
+enum BadEntry {
+    #[error("`list` has an entry that {0}")]
+    Surplus(&'static str),
+    /// It may be a header or a warning.
+    #[error("`list` has a line that {0}; set `list-entry` to a pattern that matches one member")]
+    Unclear(&'static str),
+}
+
 impl Membership {
+    pub(super) fn entry_pattern(&self) -> Option<Result<Regex, regex::Error>> {
+        Some(RegexBuilder::new(self.list_entry.as_ref()?).multi_line(true).crlf(true).build())
+    }
+
     pub(super) fn list_step(&self) -> Option<Step> {
         Some(Step { run: Some(self.list.clone()?), timeout: self.timeout, ..Step::default() })
     }
@@ -31,11 +46,6 @@ impl Operator {
         (change, subject): (MemberStep, NodeId),
         via: NodeId,
     ) -> Result<String, StepError> {
-        if self.member_state().first_shape.get().is_none() {
-            let list =
-                membership.list_step().and_then(|it| self.list_members(&it, via, &|| false).ok());
-            let _ = self.member_state().first_shape.set(list.map(|it| self.shape(&it, via)));
-        }
         self.member_state().uncertain.insert(subject);
         let mut output = String::new();
         if let run @ Some(_) = membership.command(change, self.name_of(via)) {
@@ -68,20 +78,21 @@ impl Operator {
         let nodes = membership.into_iter().flat_map(|it| it.members(&self.topology));
         let known = nodes.filter(|it| !state.uncertain.contains(it));
         let expected = Vec::from_iter(known.map(|it| (it, !state.outside.contains(&it))));
-        let first =
-            state.first_shape.get().cloned().flatten().filter(|_| state.uncertain.is_empty());
+        // An unfinished change may rightly leave an entry.
+        let is_settled = state.uncertain.is_empty();
         drop(state);
         let compare = |&(via, _): &(NodeId, bool)| {
             let mut result = CommandResult::default();
             (result.command, result.node) = (shown(&list), via.to_string());
             match self.list_members(&list, via, cancelled) {
                 Ok(output) => {
-                    let surplus =
-                        first.as_ref().and_then(|it| self.shape(&output, via).surplus_over(it));
                     let wrong =
                         expected.iter().find_map(|it| self.contradiction(&output, via, *it));
-                    result.error = wrong.or(surplus.map(String::from));
-                    (result.is_violation, result.output) = (result.error.is_some(), output);
+                    let surplus = self.check_entries(&output, via).err().filter(|_| is_settled);
+                    result.is_violation =
+                        wrong.is_some() || matches!(surplus, Some(BadEntry::Surplus(_)));
+                    (result.error, result.output) =
+                        (wrong.or(surplus.map(|it| it.to_string())), output);
                 }
                 Err(error) => (result.error, result.output) = (Some(error.why), error.output),
             }
@@ -90,7 +101,8 @@ impl Operator {
         expected.iter().filter(|it| it.1).map(compare).collect()
     }
 
-    /// The list has to name `via` itself, or an empty output would confirm every removal.
+    /// Returns a line for each entry. One has to name `via` itself, or an empty output would
+    /// confirm every removal.
     fn list_members(
         &self,
         list: &Step,
@@ -98,10 +110,17 @@ impl Operator {
         cancelled: &dyn Fn() -> bool,
     ) -> Result<String, StepError> {
         let output = self.run_logged(list, via, cancelled)?;
-        if self.contradiction(&output, via, (via, true)).is_none() {
-            return Ok(output);
+        let entries = match self.entry_pattern() {
+            Some(pattern) => {
+                pattern.find_iter(&output).map(|it| it.as_str().replace('\n', " ") + "\n").collect()
+            }
+            None => output.clone(),
+        };
+        if self.mentions(&entries, via, via) {
+            return Ok(entries);
         }
-        let why = format!("`list` shows neither the name nor the address of {via} itself");
+        let key = if self.mentions(&output, via, via) { "list-entry" } else { "list" };
+        let why = format!("`{key}` shows neither the name nor the address of {via} itself");
         Err(StepError { step: shown(list), node: via, why, output })
     }
 
@@ -111,28 +130,44 @@ impl Operator {
         via: NodeId,
         (node, is_member): (NodeId, bool),
     ) -> Option<String> {
-        match (self.mentions(list, via, node) > 0, is_member) {
+        match (self.mentions(list, via, node), is_member) {
             (true, false) => Some(format!("`list` shows {node}, which should not be a member")),
             (false, true) => Some(format!("`list` lacks the member {node}")),
             _ => None,
         }
     }
 
-    fn mentions(&self, text: &str, via: NodeId, node: NodeId) -> usize {
+    fn mentions(&self, text: &str, via: NodeId, node: NodeId) -> bool {
         let address = self.addresses_at(via)[usize::from(node.0)].ip().to_string();
         // The name may be followed by a domain.
         let name = format!("{}.", self.name_of(node));
-        let words = text.split(|c: char| !c.is_alphanumeric() && !"._-".contains(c));
-        words.filter(|it| *it == address || format!("{it}.").starts_with(&name)).count()
+        let mut words = text.split(|c: char| !c.is_alphanumeric() && !"._-".contains(c));
+        words.any(|it| it == address || format!("{it}.").starts_with(&name))
     }
 
-    fn shape(&self, list: &str, via: NodeId) -> ListShape {
-        let named = |text: &str| {
-            let nodes = self.topology.select(Some("all")).into_iter();
-            Vec::from_iter(nodes.map(|it| self.mentions(text, via, it)).filter(|it| *it > 0))
-        };
-        let others = list.lines().filter(|it| !it.trim().is_empty() && named(it).is_empty());
-        ListShape { mentions: named(list), lines_without_node: others.count() }
+    fn entry_pattern(&self) -> Option<Regex> {
+        self.config.description.membership.as_ref()?.entry_pattern()?.ok()
+    }
+
+    /// Each line has to name a node of its own.
+    fn check_entries(&self, list: &str, via: NodeId) -> Result<(), BadEntry> {
+        let (nodes, mut listed) = (self.topology.select(Some("all")), BTreeSet::new());
+        for entry in list.lines().filter(|it| !it.trim().is_empty()) {
+            let mut named = nodes.iter().filter(|it| self.mentions(entry, via, **it));
+            let what = match (named.next(), named.next()) {
+                (Some(node), None) if listed.insert(node) => continue,
+                (Some(_), None) => "names a member twice",
+                (Some(_), Some(_)) => return Err(BadEntry::Unclear("names several nodes")),
+                (None, _) => "names no node",
+            };
+            let is_declared = self.entry_pattern().is_some();
+            return Err(if is_declared {
+                BadEntry::Surplus(what)
+            } else {
+                BadEntry::Unclear(what)
+            });
+        }
+        Ok(())
     }
 
     fn name_of(&self, node: NodeId) -> &str {

@@ -2,7 +2,6 @@
 
 use super::SystemFile;
 use super::membership::Membership;
-use std::cell::OnceCell;
 use std::collections::BTreeSet;
 use targets_clients::roles::Topology;
 use targets_core::links::NodeId;
@@ -14,34 +13,6 @@ pub(super) struct MemberState {
     pub(super) outside: BTreeSet<NodeId>,
     /// The nodes whose change has begun, and has not been confirmed.
     pub(super) uncertain: BTreeSet<NodeId>,
-    /// Of the list before the first change; nothing inside if that has failed.
-    pub(super) first_shape: OnceCell<Option<ListShape>>,
-}
-
-/// What is known of a list without knowing its format.
-#[derive(Clone, Debug)]
-pub(super) struct ListShape {
-    /// How often it names each node that it names at all.
-    pub(super) mentions: Vec<usize>,
-    pub(super) lines_without_node: usize,
-}
-
-impl ListShape {
-    /// Each count is compared only if the first list shows that it does not grow with the cluster.
-    pub(super) fn surplus_over(&self, first: &Self) -> Option<&'static str> {
-        let (least, most) = (first.mentions.iter().min(), first.mentions.iter().max());
-        let has_line_for_each = first.lines_without_node < first.mentions.len();
-        if first.mentions.len() > 1
-            && least == most
-            && self.mentions.iter().max() > most
-            && self.mentions.iter().min() == least
-        {
-            Some("`list` shows a member twice")
-        } else {
-            (has_line_for_each && self.lines_without_node > first.lines_without_node)
-                .then_some("`list` has gained a line that names no node")
-        }
-    }
 }
 
 impl SystemFile {

@@ -30,6 +30,9 @@ pub struct Membership {
     /// Prints the name or the IP address of each member, as the node that it runs on knows them.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub list: Option<Command>,
+    /// A regular expression that matches the entry of one member in that output.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) list_entry: Option<String>,
     /// The start command of a node that has joined, if it differs.
     pub start: Option<Command>,
     /// Additional environment variables of such a node.

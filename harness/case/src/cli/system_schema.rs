@@ -212,6 +212,7 @@ impl Types {
             ("joined", command, "The command that completes a join once the node runs"),
             ("initial", &self.number, "How many members start; the other nodes are spares"),
             ("list", command, "The command that prints the members"),
+            ("list-entry", text, "A regular expression that matches one member in that output"),
             ("start", command, "The start command of a node that has joined"),
             ("environment", &named(text), "Environment variables of a node that has joined"),
             ("keep-data", switch, "Whether a removed node keeps its data"),

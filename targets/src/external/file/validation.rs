@@ -264,6 +264,10 @@ impl<'a> Validation<'a> {
             command.iter().try_for_each(|it| self.check_command(it))?;
         }
         membership.list.iter().try_for_each(|list| self.check_command(list))?;
+        if let Some(pattern) = membership.entry_pattern() {
+            pattern.map_err(|error| format!("list-entry: {error}"))?;
+            membership.list.as_ref().ok_or("`list-entry` needs `list`")?;
+        }
         let topology = self.file.topology(system.nodes.max(1));
         for member in membership.members(&topology) {
             let node = &topology.nodes()[usize::from(member.0)];
