@@ -22,6 +22,7 @@ import traceback
 import unittest
 from collections.abc import Callable, Generator, Iterator
 from pathlib import Path
+from types import FrameType, TracebackType
 from typing import Any
 
 import pytest
@@ -147,6 +148,8 @@ class _ExploredTest:
         self._program = str(Path(control).with_name("tribunal"))
         self._invariant: Callable[[], object] | None = None
         self._order: str | None = None
+        self._path = ""
+        self._abort_line: int | None = None
         self._is_running = self._has_failed_part = False
         self._has_body_passed = self._has_failed_teardown = False
 
@@ -170,6 +173,7 @@ class _ExploredTest:
     @pytest.hookimpl(hookwrapper=True, trylast=True)
     def pytest_runtest_call(self, item: Any) -> Iterator[None]:
         self._invariant = item.funcargs.get(_INVARIANT)
+        self._path = str(item.reportinfo()[0])
         # unittest's setUp and tearDown are part of this phase.
         if item.cls is not None and issubclass(item.cls, unittest.TestCase):
             # pytest calls the first, and pytest-django the second.
@@ -184,13 +188,13 @@ class _ExploredTest:
         attributes.pop(item.name, None)
 
     @pytest.hookimpl(hookwrapper=True, tryfirst=True)
-    def pytest_runtest_makereport(self) -> Generator[None, Any, None]:
+    def pytest_runtest_makereport(self, call: Any) -> Generator[None, Any, None]:
         report = (yield).get_result()
         is_end = report.when == "call" or (report.when == "setup" and report.failed)
         if self._is_running:  # It is the report of a subtest.
             self._has_failed_part |= report.failed
         elif is_end and self._order is None:
-            self._end(report.passed)
+            self._end(report.passed, call.excinfo and call.excinfo.tb)
         elif report.when == "teardown" or self._has_body_passed:
             self._has_failed_teardown |= not report.passed
 
@@ -213,7 +217,7 @@ class _ExploredTest:
             yield
             self._has_body_passed = True
         finally:
-            self._end(self._has_body_passed)
+            self._end(self._has_body_passed, sys.exc_info()[2])
 
     def _begin(self) -> None:
         self._announce(
@@ -222,9 +226,21 @@ class _ExploredTest:
             has_invariant=self._invariant is not None,
             follows_failed_teardown=self._has_failed_teardown,
         )
+        if self._abort_line is not None:
+            sys.settrace(self._abort_at_line)
 
-    def _end(self, has_passed: bool) -> None:
-        self._order = self._announce("ended", has_passed=has_passed and not self._has_failed_part)
+    def _abort_at_line(self, frame: FrameType, event: str, _: object) -> Any:
+        """Fails the test where a fault did, to find out what such a failure leaves behind."""
+        if event == "line" and frame.f_lineno == self._abort_line:
+            raise TribunalError("this run of the test is aborted on purpose")
+        return self._abort_at_line if frame.f_code.co_filename == self._path else None
+
+    def _end(self, has_passed: bool, failure: TracebackType | None) -> None:
+        frames = traceback.extract_tb(failure)
+        line = next((it.lineno for it in reversed(frames) if it.filename == self._path), None)
+        has_passed &= not self._has_failed_part
+        self._abort_line = None
+        self._order = self._announce("ended", has_passed=has_passed, failed_line=line)
         while self._order == "check":
             try:
                 self._check_invariant()
@@ -245,7 +261,11 @@ class _ExploredTest:
     def _announce(self, kind: str, **fields: object) -> str:
         command = [self._program, "do", "--announce", json.dumps({kind: fields})]
         output, _ = self._start(command, stdout=subprocess.PIPE).communicate()
-        return str(json.loads(output)["next"])
+        order = json.loads(output)["next"]
+        if isinstance(order, dict):
+            self._abort_line = order["abort-at"]
+            return "repeat"
+        return str(order)
 
 
 class _Verdicts:

@@ -50,7 +50,7 @@ pub(super) fn do_steps(flags: DoFlags) -> Result<Ending, Failure> {
                 has_invariant: false,
                 follows_failed_teardown: false,
             },
-            end => Announcement::Ended { has_passed: end == "passed" },
+            end => Announcement::Ended { has_passed: end == "passed", failed_line: None },
         };
         // The same test also runs without Tribunal.
         if std::env::var_os(VARIABLE).is_some_and(|path| !path.is_empty()) {

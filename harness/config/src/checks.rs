@@ -30,6 +30,8 @@ first-start=false
     leave out the crash states before the first response
 child-exits=false
     accept that the kernel has not reported how a child process ended
+fixture-recovery=false
+    an explored test may need new module and session fixtures after a fault
 ignore-panic=REGEX
     accept a logged panic or uncaught exception that matches
 log-pattern=REGEX
@@ -42,12 +44,13 @@ pub const FACT: &str = "checks";
 const NAMES: [&str; 7] =
     ["durability", "convergence", "crashes", "integrity", "progress", "recovery", "audit"];
 
-const OTHER_KEYS: [&str; 10] = [
+const OTHER_KEYS: [&str; 11] = [
     "all",
     ATOMIC_SCANS,
     MAJORITY,
     FIRST_START,
     CHILD_EXITS,
+    FIXTURE_RECOVERY,
     "duplicates-within",
     "converge-within",
     "recover-within",
@@ -60,6 +63,9 @@ pub const FIRST_START: &str = "first-start";
 
 /// Whether a run is `unknown` if the exit status of a child process was lost.
 pub const CHILD_EXITS: &str = "child-exits";
+
+/// Whether an explored test has to pass again with the fixtures that outlive it.
+pub const FIXTURE_RECOVERY: &str = "fixture-recovery";
 
 /// A claim that few systems make, so `all` does not enable it.
 const MAJORITY: &str = checkers::majority::CHECKER;
@@ -221,7 +227,11 @@ impl Checks {
                 let is_meant = |name: &&str| {
                     key == "all" || key == *name || (key, *name) == ("progress", "recovery")
                 };
-                for name in NAMES.into_iter().chain([FIRST_START, CHILD_EXITS]).filter(is_meant) {
+                for name in NAMES
+                    .into_iter()
+                    .chain([FIRST_START, CHILD_EXITS, FIXTURE_RECOVERY])
+                    .filter(is_meant)
+                {
                     self.relaxed.retain(|relaxed| *relaxed != name);
                     self.relaxed.extend((!is_on).then_some(name));
                 }

@@ -178,13 +178,20 @@ pub struct Baseline {
     pub effects: u64,
     /// How many writing calls the test makes, if the service answers each with 201, 202 or 204.
     pub accepted_writes: u64,
+    /// The requests and distinct replies of the fixtures between two runs of the body.
+    #[serde(default)]
+    pub fixture_messages: u64,
 }
 
 impl std::fmt::Display for Baseline {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         let body = if self.has_body { "body," } else { "" };
         let repeats = if self.repeats_body { "repeats," } else { "" };
-        write!(f, "{body}{repeats}effects={},accepted={}", self.effects, self.accepted_writes)
+        write!(f, "{body}{repeats}effects={},accepted={}", self.effects, self.accepted_writes)?;
+        match self.fixture_messages {
+            0 => Ok(()),
+            count => write!(f, ",fixtures={count}"),
+        }
     }
 }
 
@@ -199,6 +206,7 @@ impl std::str::FromStr for Baseline {
                 ("repeats", _) => baseline.repeats_body = true,
                 (_, Some(("effects", Ok(count)))) => baseline.effects = count,
                 (_, Some(("accepted", Ok(count)))) => baseline.accepted_writes = count,
+                (_, Some(("fixtures", Ok(count)))) => baseline.fixture_messages = count,
                 _ => return Err("expected a baseline such as body,repeats,effects=1".to_owned()),
             }
         }

@@ -62,9 +62,20 @@ pub enum Request {
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Announcement {
-    Begins { can_repeat: bool, has_invariant: bool, follows_failed_teardown: bool },
-    Ended { has_passed: bool },
-    Checked { error: Option<String>, is_violation: bool },
+    Begins {
+        can_repeat: bool,
+        has_invariant: bool,
+        follows_failed_teardown: bool,
+    },
+    /// `failed_line` is the line of the test's file at which an exception ended it.
+    Ended {
+        has_passed: bool,
+        failed_line: Option<u32>,
+    },
+    Checked {
+        error: Option<String>,
+        is_violation: bool,
+    },
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -76,6 +87,8 @@ pub enum BodyOrder {
     /// Run the test again, and keep the fixtures that outlive it.
     Repeat,
     RepeatWithNewFixtures,
+    /// As `Repeat`, and raise an exception at this line.
+    AbortAt(u32),
 }
 
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]

@@ -2,6 +2,7 @@
 
 use crate::cluster_steps::ClusterSteps;
 use crate::runner::nemesis_thread::EXIT_POLL;
+use crate::setup_cache::SetupCache;
 use harness_case::TestCase;
 use harness_config::exit::Failure;
 use harness_config::terminal::screen::harmless_sentence;
@@ -106,10 +107,17 @@ pub fn start_with(
     // Crash states cover the initialization too.
     let prepares =
         case.environment.backend.uses_local_programs() && case.spec.crash_states.is_none();
+    let file = case.system.configuration.map(|it| &it.description);
+    let late = file.map(|it| it.nodes_after_setup(&it.topology(nodes))).unwrap_or_default();
+    let directory = folder(run)?.join("nodes");
+    let data_of = |node: &NodeId| directory.join(node.to_string()).join("data");
+    let members = all.iter().copied().filter(|it| !spares.contains(it));
+    let early = members.clone().filter(|it| !late.contains(it)).collect();
+    let cache = SetupCache::new(case, early, data_of).filter(|_| prepares);
+    let restored = cache.as_ref().map(SetupCache::restore).transpose()?.unwrap_or_default();
     if let Some(steps) = steps.as_ref().filter(|_| prepares) {
-        for node in all.iter().filter(|it| !spares.contains(it)) {
-            let data = folder(run)?.join("nodes").join(node.to_string()).join("data");
-            steps.prepare(*node, &data, interrupted)?;
+        for node in members.filter(|it| !restored.contains(it)) {
+            steps.prepare(node, &data_of(&node), interrupted)?;
         }
     }
     let elects = case.target.elects && deployment.announces_leader();
@@ -119,9 +127,7 @@ pub fn start_with(
         environment.set_up_spare(*spare).map_err(|error| Failure::SetUp(error.to_string()))?;
     }
     let order = order.filter(|groups| groups.len() > 1).unwrap_or(vec![all]);
-    let file = case.system.configuration.map(|it| &it.description);
-    let late = file.map(|it| it.nodes_after_setup(&it.topology(nodes))).unwrap_or_default();
-    let mut start_nodes = |is_late: bool| {
+    let mut start_nodes = |environment: &mut RealCluster, is_late: bool| {
         for mut group in order.clone() {
             group.retain(|it| !spares.contains(it) && late.contains(it) == is_late);
             if group.is_empty() {
@@ -130,14 +136,19 @@ pub fn start_with(
             for started in environment.start_together(&group) {
                 started.map_err(|error| Failure::SetUp(error.to_string()))?;
             }
-            news.extend(await_cluster(&mut environment, (&group, elects), case, run, interrupted)?);
+            news.extend(await_cluster(environment, (&group, elects), case, run, interrupted)?);
         }
         Ok(())
     };
-    start_nodes(false)?;
-    steps
-        .iter()
-        .try_for_each(|steps| steps.set_up(case, run, interrupted, || start_nodes(true)))?;
+    start_nodes(&mut environment, false)?;
+    if let Some(steps) = &steps {
+        steps.set_up(case, run, interrupted, !restored.is_empty(), || {
+            if let Some(cache) = cache.as_ref().filter(|_| restored.is_empty() && !interrupted()) {
+                cache.store(&mut environment).map_err(|error| Failure::SetUp(error.to_string()))?;
+            }
+            start_nodes(&mut environment, true)
+        })?;
+    }
     super::runner::disks::sync_setup(case, &mut environment)?;
     for (step, function) in case.scenarios().iter().flat_map(nemesis::scenario::Scenario::functions)
     {

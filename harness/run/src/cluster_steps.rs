@@ -60,12 +60,12 @@ impl ClusterSteps {
             Shortcuts::of_this_process().data_cache.map(|cache| CacheEntry::new(cache, key));
         let failed = |error| Failure::SetUp(format!("cannot prepare {}: {error}", data.display()));
         if let Some(entry) = entry.as_ref().filter(|entry| entry.exists()) {
-            return entry.restore(data).map_err(failed);
+            return entry.restore(&[data.into()]).map_err(failed);
         }
         std::fs::create_dir_all(data).map_err(failed)?;
         match self.operator.prepare(node, interrupted) {
             // Without an entry, the next run only takes longer.
-            Ok(()) => entry.iter().for_each(|entry| drop(entry.store(data))),
+            Ok(()) => entry.iter().for_each(|entry| drop(entry.store(&[data.into()], false))),
             Err(_) if interrupted() => {}
             Err(error) => {
                 return Err(Failure::SetUp(format!(
@@ -84,9 +84,10 @@ impl ClusterSteps {
         case: &TestCase,
         run: &RunDir,
         interrupted: &dyn Fn() -> bool,
+        is_restored: bool,
         start_late_nodes: impl FnOnce() -> Result<(), Failure>,
     ) -> Result<(), Failure> {
-        let result = self.operator.run_setup_steps(interrupted);
+        let result = if is_restored { Ok(()) } else { self.operator.run_setup_steps(interrupted) };
         if result.is_ok() {
             start_late_nodes().inspect_err(|_| drop(self.tear_down()))?;
         }

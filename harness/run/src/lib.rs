@@ -15,6 +15,7 @@ pub mod needs;
 pub mod panics;
 mod prepared_data;
 pub mod runner;
+mod setup_cache;
 pub mod shortcuts;
 pub mod test_data;
 pub mod trial;

@@ -1,6 +1,7 @@
-//! The cache in which the cases of a hunt share the results of `[cluster] prepare`.
+//! The cache in which the cases of a hunt share the results of `[cluster] prepare` and `setup`.
 
 use regex::bytes::Regex;
+use std::os::unix::fs::FileTypeExt;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::{fs, io};
@@ -8,7 +9,8 @@ use std::{fs, io};
 const ENTRIES_MAX: usize = 16;
 const ENTRY_BYTES_MAX: u64 = 256 << 20;
 
-/// The prepared data directory of one node. It appears atomically, and never changes.
+/// The data directories of some nodes. It appears atomically, and never changes.
+#[derive(Debug)]
 pub(super) struct CacheEntry {
     cache: PathBuf,
     path: PathBuf,
@@ -23,12 +25,16 @@ impl CacheEntry {
         self.path.exists()
     }
 
-    pub(super) fn restore(&self, data: &Path) -> io::Result<()> {
-        copy(&self.path, data)
+    pub(super) fn restore(&self, directories: &[PathBuf]) -> io::Result<()> {
+        directories
+            .iter()
+            .enumerate()
+            .try_for_each(|(at, data)| copy(&self.path.join(at.to_string()), data))
     }
 
-    /// Does nothing if the cache is full, or if a copy could behave differently.
-    pub(super) fn store(&self, data: &Path) -> io::Result<()> {
+    /// Does nothing if the cache is full, or if a copy could behave differently. Data that the
+    /// user has declared movable may contain its own path.
+    pub(super) fn store(&self, directories: &[PathBuf], is_movable: bool) -> io::Result<()> {
         fs::create_dir_all(&self.cache)?;
         if fs::read_dir(&self.cache)?.count() >= ENTRIES_MAX {
             return Ok(());
@@ -36,16 +42,18 @@ impl CacheEntry {
         // The draft is also a lock, which stays if the data is unsuitable.
         let draft = self.path.with_extension("new");
         fs::create_dir(&draft)?;
-        if is_cacheable(data)? {
-            copy(data, &draft)?;
-            fs::rename(draft, &self.path)?;
+        for (at, data) in directories.iter().enumerate() {
+            if !is_cacheable(data, is_movable)? {
+                return Ok(());
+            }
+            copy(data, &draft.join(at.to_string()))?;
         }
-        Ok(())
+        fs::rename(draft, &self.path)
     }
 }
 
 /// Whether the data is small enough, and does not refer to the directory of its node.
-fn is_cacheable(data: &Path) -> io::Result<bool> {
+fn is_cacheable(data: &Path, is_movable: bool) -> io::Result<bool> {
     let node = data.parent().unwrap_or(data);
     let paths = [node, &node.canonicalize()?].map(|it| regex::escape(&it.to_string_lossy()));
     let own_path = Regex::new(&paths.join("|")).map_err(io::Error::other)?;
@@ -57,9 +65,9 @@ fn is_cacheable(data: &Path) -> io::Result<bool> {
             for entry in fs::read_dir(path)? {
                 unvisited.push(entry?.path());
             }
-        } else if !status.is_file()
+        } else if !status.is_file() && !status.file_type().is_socket()
             || bytes > ENTRY_BYTES_MAX
-            || own_path.is_match(&fs::read(path)?)
+            || !is_movable && own_path.is_match(&fs::read(path)?)
         {
             return Ok(false);
         }
@@ -87,7 +95,7 @@ mod tests {
         fs::create_dir_all(data.join("db")).unwrap();
         let is_cached = |key| {
             let entry = CacheEntry::new(directory.path().join("cache"), key);
-            entry.store(&data).unwrap();
+            entry.store(std::slice::from_ref(&data), false).unwrap();
             entry.exists()
         };
         fs::write(data.join("db/conf"), format!("log = {}/log", data.display())).unwrap();

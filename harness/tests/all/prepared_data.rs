@@ -31,3 +31,23 @@ fn prepared_data_is_durable_and_shared_between_runs_with_the_same_settings() {
     }
     assert_eq!(fs::read_to_string(file("calls")).unwrap(), "200\n20\n0\n0\n");
 }
+
+#[test]
+fn a_copy_replaces_the_setup_only_if_that_is_declared_and_the_settings_are_equal() {
+    let Some(directory) = crash_store("none") else { return };
+    let file = |name: &str| directory.path().join(name);
+    fs::write(file("setup.sh"), "echo $2 >>calls; echo $2 >$1/marker").unwrap();
+    let system = fs::read_to_string(file("tribunal.toml")).unwrap()
+        + "[cluster]\nsetup = 'sh setup.sh {data} {vary:compact-every}'\nreuse-setup = ";
+    for (value, is_declared) in [(200, true), (20, true), (200, true), (20, false), (20, false)] {
+        fs::write(file("tribunal.toml"), format!("{system}{is_declared}")).unwrap();
+        let mut command = Command::new(env!("CARGO_BIN_EXE_tribunal"));
+        command.current_dir(&directory).env("TRIBUNAL_DATA_CACHE", "cache");
+        command.args(words("run --keep-data --faults none --time 1s --settle 10ms"));
+        let output = command.arg(format!("--set=vary.compact-every={value}")).output().unwrap();
+        assert!(output.status.success(), "{}", said(&output));
+        let marker = fs::read_to_string(file("store/latest/nodes/n1/data/marker")).unwrap();
+        assert_eq!(marker, format!("{value}\n"));
+    }
+    assert_eq!(fs::read_to_string(file("calls")).unwrap(), "200\n20\n20\n20\n");
+}

@@ -93,6 +93,55 @@ class Test(unittest.IsolatedAsyncioTestCase):
 }
 
 #[test]
+fn the_state_of_an_aborted_test_is_not_blamed_on_the_application() {
+    let Some(system) = signup() else { return };
+    let body = "assert not BUSY; BUSY.append(1)
+    assert signup.sign_up(email)
+    BUSY.clear()
+BUSY = []";
+    system.edit("test_signup.py", "assert signup.sign_up(email)", body);
+    let line = exploration("none", "lost-replies", "--check recover-within=1s");
+    let text = expect(&system, &line, 1, "move its clean-up");
+    assert!(!text.contains("has a finding"), "{text}");
+}
+
+#[test]
+fn a_broken_connection_in_a_session_fixture_has_to_be_declared() {
+    let Some(system) = signup() else { return };
+    system.edit("tribunal.toml", "[effects]\nrun", "#");
+    // The teardown swallows its error, so the second run of the test finds the first one's account.
+    let test = "import contextlib, psycopg2
+@pytest.fixture(scope='session')
+def db(): return psycopg2.connect(host='db', user='postgres')
+@pytest.fixture
+def email(db):
+    yield 'fixed'
+    with contextlib.suppress(psycopg2.Error), db: db.cursor().execute('DELETE FROM accounts')
+@pytest.mark.tribunal_explore
+def test_sign_up(db, email):
+    with db: db.cursor().execute('INSERT INTO accounts VALUES (%s)', [email])";
+    system.write("test_signup.py", &format!("{TEST}{test}"));
+    expect(&system, &exploration("none", "lost-replies", ""), 1, "fixture-recovery=false");
+    let declared = exploration("none", "lost-replies", "--check fixture-recovery=false");
+    expect(&system, &declared, 0, "1 passed");
+}
+
+#[test]
+fn effects_in_another_order_do_not_pass() {
+    let Some(system) = signup() else { return };
+    system.edit("tribunal.toml", "from greetings'\"", "from greetings'\"\nexpect = 'in-order'");
+    for (retry, code, phrase) in [("insert(0, ", 0, "1 passed"), ("append(", 1, "another order")] {
+        let body = format!(
+            "queue = ['a', 'b']
+    while queue:
+        if not signup.sign_up(name := queue.pop(0)): queue.{retry}name)"
+        );
+        system.write("test_signup.py", &TEST.replace("assert signup.sign_up(email)", &body));
+        expect(&system, &exploration("none", "reset-connections", ""), code, phrase);
+    }
+}
+
+#[test]
 fn a_broken_invariant_reaches_every_exit_status() {
     let Some(system) = signup() else { return };
     system.edit("tribunal.toml", "[cluster]", "[cluster]\nverify = 'test ! -e broken'");

@@ -100,8 +100,10 @@ impl Cluster<'_> {
     }
 
     pub(crate) fn restart_counting_calls(&mut self) {
-        if let CallCount::Running = self.calls.count {
-            self.roster.observe_calls(&mut self.environment);
+        let has_begun = !matches!(self.calls.count, CallCount::NotBegun);
+        if has_begun && self.roster.counts_calls && self.roster.observe_calls(&mut self.environment)
+        {
+            self.calls.count = CallCount::Running;
         }
     }
 

@@ -25,6 +25,9 @@ pub struct ClusterSteps {
     /// Run once, in order, when every node is ready.
     #[serde(deserialize_with = "steps")]
     pub setup: Vec<Step>,
+    /// Whether a copy of the nodes' data can replace those steps in later runs of a search.
+    #[serde(rename = "reuse-setup", skip_serializing_if = "std::ops::Not::not")]
+    pub reuse_setup: bool,
     /// Repeated after that until they succeed.
     #[serde(deserialize_with = "steps")]
     pub ready: Vec<Step>,

@@ -7,9 +7,11 @@ use crate::history::History;
 use crate::reason::Reason;
 use crate::verdict::{Judgement, Verdict};
 use crate::words::quoted;
+use rustc_hash::FxBuildHasher;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
+use std::hash::BuildHasher;
 use std::time::Duration;
 
 /// The default of `--fault-length`, which exceeds the usual timeouts of a call.
@@ -39,6 +41,9 @@ pub struct NewEffects {
     pub expected: u64,
     /// Why a value that is not listed need not be lost.
     pub doubt: Option<String>,
+    /// A hash of each distinct value, in the order of the listing.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub order: Vec<u64>,
 }
 
 #[derive(Debug, thiserror::Error)]
@@ -49,13 +54,16 @@ impl NewEffects {
     /// Compares the outputs of some nodes. A test chooses its own values, so they may be any text.
     pub fn between(before: &[&str], after: &[&str]) -> Result<Self, NestedListing> {
         let (before, mut new) = (count_values(before)?, Self::default());
-        for (value, count) in count_values(after)? {
-            let gained = count.saturating_sub(before.get(&value).copied().unwrap_or(0));
+        let mut by_position = BTreeMap::new();
+        for (value, (count, position)) in count_values(after)? {
+            let gained = count.saturating_sub(before.get(&value).map_or(0, |it| it.0));
             new.count += u64::from(gained > 0);
+            by_position.extend((gained > 0).then(|| (position, FxBuildHasher.hash_one(&value))));
             if gained > 0 && count > 1 {
                 new.duplicate.get_or_insert((value, count));
             }
         }
+        new.order = by_position.into_values().collect();
         Ok(new)
     }
 
@@ -80,7 +88,8 @@ impl NewEffects {
     }
 }
 
-fn count_values(outputs: &[&str]) -> Result<BTreeMap<String, usize>, NestedListing> {
+/// How often each value occurs, and how many other values precede its first occurrence.
+fn count_values(outputs: &[&str]) -> Result<BTreeMap<String, (usize, usize)>, NestedListing> {
     let mut counts = BTreeMap::new();
     for line in outputs.iter().flat_map(|it| it.trim_start_matches('\u{feff}').lines()) {
         let line = line.trim().trim_end_matches(',');
@@ -94,7 +103,8 @@ fn count_values(outputs: &[&str]) -> Result<BTreeMap<String, usize>, NestedListi
             if value.trim_start_matches('[').starts_with('{') {
                 return Err(NestedListing);
             }
-            *counts.entry(value.trim_matches('"').to_owned()).or_default() += 1;
+            let position = counts.len();
+            counts.entry(value.trim_matches('"').to_owned()).or_insert((0, position)).0 += 1;
         }
     }
     Ok(counts)
@@ -102,6 +112,7 @@ fn count_values(outputs: &[&str]) -> Result<BTreeMap<String, usize>, NestedListi
 
 /// What the command has announced about the body of its test.
 #[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
 pub struct TestBody {
     pub has_begun: bool,
     pub has_ended: bool,
@@ -112,6 +123,10 @@ pub struct TestBody {
     pub has_repeated: bool,
     /// Whether it first failed there with the fixtures that outlive it.
     pub needed_new_fixtures: bool,
+    /// The requests and distinct replies of the fixtures between its first two runs.
+    pub fixture_messages: u64,
+    /// Whether an exception without any fault keeps it from passing again in its process.
+    pub is_broken_by_abort: bool,
 }
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]

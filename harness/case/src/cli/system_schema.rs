@@ -139,6 +139,7 @@ impl Types {
         let steps = self.steps();
         table(&[
             ("prepare", &steps, "Run on each local node before it starts; a hunt reuses the data"),
+            ("reuse-setup", &self.switch, "Whether a copy of the data can replace the setup"),
             ("setup", &steps, "Run once, when every node is ready"),
             ("ready", &steps, "Retried until they succeed"),
             ("teardown", &steps, "Run once, after the final reads"),
@@ -297,6 +298,7 @@ impl Types {
             ("atomic-scans", switch, "If true, a scan has to read its keys at one instant"),
             ("first-start", switch, "If false, crash states leave out the first start"),
             ("child-exits", switch, "If false, a lost exit status of a child is accepted"),
+            ("fixture-recovery", switch, "If false, an explored test may need new fixtures"),
             ("duplicates-within", text, "How long a complete listing of effects is watched"),
             ("converge-within", text, "How long nodes may lag after the faults are healed"),
             ("recover-within", text, "The longest allowed outage while no fault is active"),

@@ -33,8 +33,15 @@ pub(super) struct Attempt<'a> {
     pub(super) case: &'a TestCase,
     pub(super) nemesis: &'a NemesisThread,
     pub(super) checks: AttemptChecks<'a>,
-    /// Whether a repetition of the body has begun without the effects of the first run.
-    pub(super) is_tidy: Cell<bool>,
+    pub(super) fixtures: Cell<Option<FixtureWork>>,
+}
+
+/// What the fixtures did between the first two runs of the body.
+#[derive(Clone, Copy, Default)]
+pub(super) struct FixtureWork {
+    messages: u64,
+    /// Known only for a baseline.
+    has_removed_effects: bool,
 }
 
 /// What an attempt adds to the history.
@@ -54,7 +61,9 @@ impl Attempt<'_> {
         let end = self.run_and_check(command, records).await?;
         // The teardown may have to remove things outside the cluster.
         command.finish(self.case.spec.op_timeout).await?;
-        records.result.body.is_tidy = self.is_tidy.get();
+        let fixtures = self.fixtures.get().unwrap_or_default();
+        records.result.body.is_tidy = fixtures.has_removed_effects;
+        records.result.body.fixture_messages = fixtures.messages;
         records.result.body.is_one_of_several = command.has_further_bodies;
         Ok(end)
     }
@@ -65,7 +74,7 @@ impl Attempt<'_> {
         AttemptRecords { result, evaluation, calls }: &mut AttemptRecords,
     ) -> io::Result<CommandEnd> {
         let (case, began) = (self.case, Instant::now());
-        let is_baseline = case.scenarios().iter().all(|it| it.fault_names().is_empty());
+        let is_baseline = self.is_baseline();
         let failure =
             |how: &str| CommandEnd::NotRun(format!("without any fault, the command {how}"));
         self.checks.list_pending_work().await;
@@ -113,14 +122,17 @@ impl Attempt<'_> {
         let mut invariants =
             self.checks.await_invariants(command, self.expected_effects(result)).await;
         let reruns = case.spec.attempt != Some(AttemptMode::Once) && !invariants.are_violated();
+        if reruns && result.body.has_ended {
+            self.nemesis.restart_call_count().await;
+        }
         if reruns && is_baseline {
             self.try_repetitions(command, result).await?;
         } else if reruns {
             let recovery = self.await_recovery(command, calls, &mut result.body).await?;
             result.recovery = Some(recovery);
             // What a failed teardown has left would look like a duplicate of the service.
-            let rechecks =
-                case.spec.attempt == Some(AttemptMode::Recheck) && !command.had_failed_teardown;
+            let rechecks = case.spec.attempt == Some(AttemptMode::Recheck)
+                && !self.is_teardown_suspect(command);
             if recovery == Recovery::Passed && rechecks {
                 let again = self.checks.await_invariants(command, 0).await;
                 result.is_repeatable = again.hold();
@@ -131,6 +143,26 @@ impl Attempt<'_> {
         }
         Invariants(*evaluation, result.effects) = invariants;
         Ok(CommandEnd::Succeeded)
+    }
+
+    fn is_baseline(&self) -> bool {
+        self.case.scenarios().iter().all(|it| it.fault_names().is_empty())
+    }
+
+    /// A teardown that swallows its error still makes other calls than it does without a fault.
+    fn is_teardown_suspect(&self, command: &TestCommand<'_>) -> bool {
+        let usual = self.case.spec.baseline.unwrap_or_default().fixture_messages;
+        command.had_failed_teardown
+            || usual > 0 && self.fixtures.get().is_none_or(|it| it.messages != usual)
+    }
+
+    async fn note_fixture_work(&self) {
+        let calls = self.nemesis.take_calls().await.unwrap_or_default();
+        let own = calls.iter().filter(|it| it.caller == Endpoint::Clients);
+        self.fixtures.set(Some(FixtureWork {
+            messages: own.map(|it| it.count + it.replies.len() as u64).sum(),
+            has_removed_effects: self.is_baseline() && self.checks.are_effects_removed().await,
+        }));
     }
 
     /// Forgets what the fixtures have done, and returns the fault that it has begun.
@@ -208,10 +240,13 @@ impl Attempt<'_> {
         limit: Duration,
     ) -> io::Result<CommandEnd> {
         if self.case.awaits_test_body() {
-            if let Some(end) = command.run_fixtures(order, limit).await? {
+            let end = command.run_fixtures(order, limit).await?;
+            if self.fixtures.get().is_none() {
+                self.note_fixture_work().await;
+            }
+            if let Some(end) = end {
                 return Ok(end);
             }
-            self.is_tidy.set(self.is_tidy.get() || self.checks.are_effects_removed().await);
         }
         self.run_test(command, limit).await
     }
@@ -285,7 +320,7 @@ impl Attempt<'_> {
     ) -> io::Result<Recovery> {
         let (began, deadline) = (Instant::now(), self.recovery_deadline());
         let repeats = self.case.spec.baseline.is_some_and(|it| it.repeats_body);
-        let mut is_process_stuck = false;
+        let (mut is_process_stuck, failed_line) = (false, command.failed_line);
         while repeats && command.can_repeat_body() && !is_process_stuck {
             let (is_last, limit) =
                 (began.elapsed() >= deadline, self.case.spec.op_timeout + deadline);
@@ -302,8 +337,15 @@ impl Attempt<'_> {
             sleep((began.elapsed() / 2).min(RERUN_PAUSE_MAX)).await;
         }
         let recovery = self.rerun_for(command, deadline.saturating_sub(began.elapsed())).await?;
-        if recovery == Recovery::Passed {
-            return Ok(if is_process_stuck { Recovery::Stuck } else { recovery });
+        if recovery == Recovery::Passed && is_process_stuck {
+            body.is_broken_by_abort = !self.survives_abort(command, failed_line).await?;
+            return Ok(if body.is_broken_by_abort {
+                Recovery::KeptFailing
+            } else {
+                Recovery::Stuck
+            });
+        } else if recovery == Recovery::Passed {
+            return Ok(recovery);
         } else if self.case.spec.attempt == Some(AttemptMode::Confirm) {
             return Ok(Recovery::Stuck);
         }
@@ -319,6 +361,19 @@ impl Attempt<'_> {
             Recovery::KeptFailing => recovery,
             Recovery::Passed | Recovery::Stuck => Recovery::Stuck,
         })
+    }
+
+    /// The control for a stuck process: whether the test passes again after it has failed at the
+    /// same line without a fault. If not, it may have left the harmful state itself.
+    async fn survives_abort(
+        &self,
+        command: &mut TestCommand<'_>,
+        line: Option<u32>,
+    ) -> io::Result<bool> {
+        let Some(line) = line else { return Ok(true) };
+        let limit = self.case.spec.op_timeout + self.recovery_deadline();
+        self.repeat_body(command, BodyOrder::AbortAt(line), limit).await?;
+        self.repeat_body(command, BodyOrder::RepeatWithNewFixtures, limit).await
     }
 
     /// Repeats the command until it passes. Its last run begins after this time.

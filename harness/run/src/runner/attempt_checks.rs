@@ -112,6 +112,9 @@ impl<'a> AttemptChecks<'a> {
         let listing = self.query(Query::Effects).await;
         let mut new = compare_listings(&self.before[0], &listing, effects.is_separate())?;
         new.duplicate.take_if(|_| Guarantee::AtLeastOnce.is_sole_count(&effects.expect));
+        if !effects.expect.contains(&Guarantee::InOrder) {
+            new.order.clear();
+        }
         if !Guarantee::AtMostOnce.is_sole_count(&effects.expect) {
             new.expected = expected;
         }
@@ -160,8 +163,9 @@ fn compare_listings(
         (before.chunks(nodes), NewEffects { doubt, ..NewEffects::default() });
     for after in after.chunks(nodes) {
         let new = NewEffects::between(before.next().unwrap_or_default(), after);
-        let NewEffects { count, duplicate, .. } = new.map_err(|error| error.to_string())?;
+        let NewEffects { count, duplicate, order, .. } = new.map_err(|error| error.to_string())?;
         all.count += count;
+        all.order.extend(order);
         all.duplicate = all.duplicate.or(duplicate.map(|(it, count)| (mask(&it).into(), count)));
     }
     Ok(all)

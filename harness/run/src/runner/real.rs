@@ -145,7 +145,7 @@ impl<C: Client> PhaseDriver for RealDriver<'_, C> {
         self.progress.finish();
         let (queries, mut records) = (self.queries.as_ref(), None::<AttemptRecords>);
         let checks = AttemptChecks::new(case, queries, first, clock);
-        let mut attempt = Attempt { case, nemesis, checks, is_tidy: false.into() };
+        let mut attempt = Attempt { case, nemesis, checks, fixtures: None.into() };
         let served =
             session.serve(nemesis, clock, interrupts, async |command| match case.spec.attempt {
                 Some(_) => attempt.run(command, records.get_or_insert_default()).await,

@@ -26,6 +26,8 @@ pub(super) struct TestCommand<'a> {
     /// Whether it went on to another body after the one that was explored.
     pub(super) has_further_bodies: bool,
     pub(super) had_failed_teardown: bool,
+    /// Where its body last failed, if it has said so.
+    pub(super) failed_line: Option<u32>,
 }
 
 impl<'a> TestCommand<'a> {
@@ -46,6 +48,7 @@ impl<'a> TestCommand<'a> {
             has_invariant,
             has_further_bodies,
             had_failed_teardown: false,
+            failed_line: None,
         }
     }
 
@@ -81,8 +84,11 @@ impl<'a> TestCommand<'a> {
         let began = Instant::now();
         loop {
             match self.advance(BodyOrder::Continue, limit.saturating_sub(began.elapsed())).await? {
-                Ok(Announcement::Ended { has_passed: true }) => return Ok(CommandEnd::Succeeded),
-                Ok(Announcement::Ended { .. }) => {
+                Ok(Announcement::Ended { has_passed: true, .. }) => {
+                    return Ok(CommandEnd::Succeeded);
+                }
+                Ok(Announcement::Ended { failed_line, .. }) => {
+                    self.failed_line = failed_line;
                     return Ok(CommandEnd::Failed("failed its test".to_owned()));
                 }
                 Ok(_) => {}

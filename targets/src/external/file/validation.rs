@@ -45,6 +45,9 @@ impl<'a> Validation<'a> {
         } else {
             self.check_roles()?;
         }
+        if cluster.reuse_setup && cluster.setup.is_empty() {
+            return Err("[cluster] reuse-setup needs `setup`".into());
+        }
         for step in &cluster.prepare {
             self.check_step(step)?;
             let words = step.run.as_ref().ok_or("[cluster] prepare needs `run`")?.words()?;

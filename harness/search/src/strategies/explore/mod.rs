@@ -16,16 +16,16 @@ use crate::analysis::symptom::Cause;
 use crate::space::calls;
 use checkers_core::reason::Reason;
 use checkers_core::service::calls::{Call, Calls};
-use checkers_core::service::exploration::{AttemptResult, Recovery};
+use checkers_core::service::exploration::{AttemptResult, NewEffects, Recovery};
 use checkers_core::service::listing::Guarantee;
 use harness_case::CaseDraft;
-use harness_config::checks::CheckSetting;
+use harness_config::checks::{CheckSetting, FIXTURE_RECOVERY};
 use harness_config::exit::Failure;
 use harness_config::values::{AttemptMode, Baseline};
 use harness_run::executor::outcome::CaseOutcome;
 use nemesis::registry::FaultSelection;
 use serde::{Deserialize, Serialize};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::time::Duration;
 use steps::Caller;
 use targets_core::seed::Seed;
@@ -63,8 +63,10 @@ pub(crate) struct Exploration {
     unselected: BTreeSet<String>,
     /// Whether the body passes again with the same fixtures if there is no fault.
     keeps_fixtures: bool,
-    /// What attempts have shown that no check can judge, each with its steps.
-    doubts: BTreeMap<String, BTreeSet<String>>,
+    /// The steps after which the test did not announce the end of its body.
+    steps_without_end: BTreeSet<String>,
+    /// The hashes of the baseline's effects, if their order is claimed.
+    effect_order: Vec<u64>,
     /// The calls whose repetitions get no faults.
     repeated: BTreeSet<String>,
     /// How long the attempts wait for held replies and late duplicates at most.
@@ -78,7 +80,7 @@ pub(crate) struct Exploration {
     attempts: Vec<Attempt>,
     /// What the baseline shows that no attempt can check.
     limits: Vec<String>,
-    /// Why some calls may get no fault although they should, which rules out a pass.
+    /// What rules out a pass, even if each step passes in one of its tries.
     gap: Option<String>,
 }
 
@@ -176,7 +178,7 @@ impl Strategy for Explorer {
         };
         attempt.was_aborted = observed.attempt.as_ref().is_some_and(|it| it.was_aborted);
         let AttemptResult { body, effects, .. } = observed.attempt.clone().unwrap_or_default();
-        let count = effects.and_then(Result::ok).map_or(0, |it| it.count);
+        let NewEffects { count, order, .. } = effects.and_then(Result::ok).unwrap_or_default();
         let expected = observed.case.checked_effects().map_or(&[][..], |it| &it.expect);
         if attempt.state == State::Passed
             && (1..count).contains(&exploration.baseline.effects)
@@ -184,17 +186,20 @@ impl Strategy for Explorer {
         {
             attempt.state = State::Inconclusive(summary::MORE_EFFECTS.to_owned());
         }
-        let has_new_fixtures = body.has_repeated && body.needed_new_fixtures;
-        for (applies, doubt) in [
-            (exploration.keeps_fixtures && has_new_fixtures, summary::NEW_FIXTURES),
-            (body.has_begun && !body.has_ended, summary::NO_END),
-        ] {
-            if applies && attempt.state == State::Passed {
-                exploration
-                    .doubts
-                    .entry(doubt.to_owned())
-                    .or_default()
-                    .insert(attempt.step.clone());
+        if attempt.state == State::Passed {
+            let are_fixtures_stuck = exploration.keeps_fixtures
+                && body.has_repeated
+                && body.needed_new_fixtures
+                && observed.case.checks().enforces(FIXTURE_RECOVERY);
+            let is_reordered = !has_same_order(&order, &exploration.effect_order);
+            let doubt = is_reordered
+                .then_some(summary::OTHER_ORDER)
+                .or(are_fixtures_stuck.then_some(summary::NEW_FIXTURES));
+            if let Some(doubt) = doubt {
+                exploration.gap.get_or_insert_with(|| format!("after `{}`, {doubt}", attempt.step));
+            }
+            if body.has_begun && !body.has_ended {
+                exploration.steps_without_end.insert(attempt.step.clone());
             }
         }
         let (State::Missed, Some(baseline_requests)) = (&attempt.state, attempt.baseline_requests)
@@ -214,15 +219,24 @@ impl Strategy for Explorer {
     }
 }
 
+/// Whether the effects occur as in the baseline, of which some may be missing.
+fn has_same_order(effects: &[u64], baseline: &[u64]) -> bool {
+    let mut baseline = baseline.iter();
+    effects.iter().all(|it| *it == effects[0])
+        || effects.iter().all(|effect| baseline.any(|it| it == effect))
+}
+
 impl State {
     fn of(observed: &Observation) -> Self {
-        let AttemptResult { was_hit, recovery, .. } = observed.attempt.clone().unwrap_or_default();
+        let AttemptResult { was_hit, recovery, body, .. } =
+            observed.attempt.clone().unwrap_or_default();
         match (&observed.tried.outcome, recovery) {
             (CaseOutcome::Violation(_) | CaseOutcome::Panicked(_), _) => Self::Failed,
             // A test that fails although nothing was hit says nothing about the service.
             (_, Some(Recovery::Stuck | Recovery::KeptFailing)) if was_hit == Some(false) => {
                 Self::Inconclusive("the command failed before the fault".to_owned())
             }
+            _ if body.is_broken_by_abort => Self::Inconclusive(summary::BROKEN_BY_ABORT.to_owned()),
             (_, Some(Recovery::Stuck | Recovery::KeptFailing)) => Self::LeftoverData,
             (CaseOutcome::Unknown(why), _) => Self::Inconclusive(why.clone()),
             _ if was_hit == Some(false) => Self::Missed,

@@ -182,7 +182,15 @@ impl Exploration {
             repeats_body: both(|it| it.body.has_repeated),
             effects: one.filter(|_| one == other).unwrap_or(0),
             accepted_writes: if has_same_writes { first.accepted_writes } else { 0 },
+            fixture_messages: first.body.fixture_messages,
         };
+        let orders =
+            baselines.map(|it| it.effects.iter().flatten().flat_map(|it| it.order.clone()));
+        let [order, second_order] = orders.map(Vec::from_iter);
+        self.effect_order = order;
+        if !super::has_same_order(&second_order, &self.effect_order) {
+            self.gap = Some(summary::VARYING_ORDER.to_owned());
+        }
         // Its second run is no retry, and a clean-up that the fault has broken would leave what
         // looks like a duplicate.
         if mode == AttemptMode::Recheck && first.body.is_tidy && one > Some(0) {

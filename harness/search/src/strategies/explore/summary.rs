@@ -17,8 +17,15 @@ pub(super) const NEW_PROCESS: &str = "the recovery of an application inside the 
     not checked, because the test ran again in a new one; make the application a role, or select \
     one test of pytest that can pass twice";
 pub(super) const NEW_FIXTURES: &str = "the test passed again only with new module and session \
-    fixtures; if one of them holds the application, that did not recover";
-pub(super) const NO_END: &str = "the test hung or did not announce the end of its body, so a \
+    fixtures; if one of them holds the application, that did not recover; if they hold only the \
+    test's own connections, pass --check fixture-recovery=false";
+pub(super) const BROKEN_BY_ABORT: &str = "the test passed again only in a new process, but that \
+    also happens when it fails at the same line without a fault; move its clean-up into a fixture";
+pub(super) const VARYING_ORDER: &str = "`in-order` cannot be checked, because two runs without \
+    faults listed different values or orders; use fixed values, or check the order in an invariant";
+pub(super) const OTHER_ORDER: &str = "the effects had another order than without the fault, which \
+    violates `in-order` unless the test submits them concurrently; an invariant can decide that";
+const NO_END: &str = "the test hung or did not announce the end of its body, so a \
     teardown may have removed the evidence";
 pub(super) const MORE_EFFECTS: &str = "there were more effects than without the fault, which may \
     be a retry with a new id; list a value that the test chooses, or increase --settle";
@@ -89,9 +96,9 @@ impl Exploration {
                 count(missed.len() as u64, "step")
             )
         });
-        let doubts = self.doubts.iter().filter_map(|(doubt, steps)| {
-            let number = count(steps.len() as u64, "step");
-            Some(format!("after {number}, such as `{}`, {doubt}", steps.first()?))
+        let doubts = self.steps_without_end.first().map(|first| {
+            let number = count(self.steps_without_end.len() as u64, "step");
+            format!("after {number}, such as `{first}`, {NO_END}")
         });
         of_missed.into_iter().chain(doubts).chain(self.limits.clone()).collect()
     }
