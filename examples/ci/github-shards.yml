@@ -29,7 +29,7 @@ jobs:
       - uses: actions/cache/restore@v5
         with:
           path: tribunal-corpus
-          key: tribunal-corpus-${{ matrix.shard }}-${{ github.run_id }}
+          key: tribunal-corpus-${{ matrix.shard }}-${{ github.run_id }}-${{ github.run_attempt }}
           restore-keys: tribunal-corpus-${{ matrix.shard }}-
       - uses: OWNER/tribunal@REVISION
         with:
@@ -41,7 +41,7 @@ jobs:
         if: ${{ !cancelled() && hashFiles('tribunal-corpus/*') != '' }}
         with:
           path: tribunal-corpus
-          key: tribunal-corpus-${{ matrix.shard }}-${{ github.run_id }}
+          key: tribunal-corpus-${{ matrix.shard }}-${{ github.run_id }}-${{ github.run_attempt }}
 
   report:
     needs: test

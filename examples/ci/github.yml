@@ -16,7 +16,7 @@ jobs:
       - uses: actions/cache/restore@v5
         with:
           path: tribunal-corpus
-          key: tribunal-corpus-${{ github.run_id }}
+          key: tribunal-corpus-${{ github.run_id }}-${{ github.run_attempt }}
           restore-keys: tribunal-corpus-
       - uses: OWNER/tribunal@REVISION
         with:
@@ -26,4 +26,4 @@ jobs:
         if: ${{ !cancelled() && hashFiles('tribunal-corpus/*') != '' }}
         with:
           path: tribunal-corpus
-          key: tribunal-corpus-${{ github.run_id }}
+          key: tribunal-corpus-${{ github.run_id }}-${{ github.run_attempt }}
