@@ -17,16 +17,16 @@ const FEATURES: [(&str, &str, &str); 12] = [
     ("CPU limits", "--faults", "slow-cpu"),
     ("large values", "--value-size", "4096"),
     ("marked values", "--set", "mark-values=on"),
-    ("link latency", "--link-delay", "1ms..2ms"),
+    ("latency of healthy links", "--link-delay", "1ms..2ms"),
     ("branches and exact replay", "--branch", "1s:7"),
 ];
 
 pub(crate) fn render() -> String {
     let directory = tempfile::tempdir().expect("a temporary directory");
-    let mut table =
-        "| feature | bundled, `local` | bundled, `sim` | your own, `local` | your own, `sim` |\n"
-            .to_owned()
-            + "|---|---|---|---|---|\n";
+    let mut table = String::from(
+        "| feature | example | bundled, `local` | bundled, `sim` | your own, `local` | \
+         your own, `sim` |\n|---|---|---|---|---|---|\n",
+    );
     for (feature, flag, value) in FEATURES {
         let cell = |(system, on)| match tribunal(
             directory.path(),
@@ -40,7 +40,9 @@ pub(crate) fn render() -> String {
             [("raft", "local"), ("raft", "sim"), (OWN_SYSTEM, "local"), (OWN_SYSTEM, "sim")]
                 .map(cell);
         assert!(cells.contains(&"yes"), "no mode accepts {flag} {value}");
-        table += &format!("| {feature} | {} |\n", cells.join(" | "));
+        let quote = if value.contains(' ') { "'" } else { "" };
+        let example = format!("`{flag} {quote}{value}{quote}`");
+        table += &format!("| {feature} | {example} | {} |\n", cells.join(" | "));
     }
     table
 }
