@@ -72,6 +72,7 @@ fn coverage_has_the_lines_that_ran() {
     for (steps, after_kill) in [("wait 0s", 0), ("kill n1", 1)] {
         expect(&system, "--coverage", steps, (0, "blocks reached"));
         let lcov = stored(&system, "coverage/lcov.info");
+        assert_eq!(lcov.matches("SF:").count(), 1, "{lcov}");
         let lcov = lcov.split("SF:").find(|it| it.contains("/store.go\n")).unwrap();
         for (comment, count) in [("// always", 1), ("// never", 0), ("// after a kill", after_kill)]
         {

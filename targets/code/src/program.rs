@@ -23,6 +23,9 @@ const GO_RUNTIME: &str = "go internal reflect runtime sync syscall time type uni
 const GO_LIBRARY: &str = "archive bufio bytes cmp compress container context crypto database debug embed encoding errors \
      expvar flag fmt hash html image index io iter log maps math mime net os path plugin regexp \
      slices sort strconv strings testing text unicode vendor";
+/// Parts of the paths under which the standard libraries of Rust, C and C++ are compiled.
+const LIBRARY_DIRECTORIES: &str =
+    "/rustc/ /rust/deps/ /lib/rustlib/ /usr/include/ /include/c++/ /lib/gcc/ /lib/clang/";
 
 pub(crate) type Elf<'a> = ElfFile64<'a, Endianness, &'a ReadCache<File>>;
 
@@ -167,6 +170,12 @@ impl Program {
         })
     }
 
+    /// What precedes the paths of Go's standard library, which is empty with `-trimpath`.
+    pub(crate) fn go_source_root(&self) -> Option<&str> {
+        let (_, file) = self.go.as_ref()?.files(self.named("runtime.main")?.index).next()?;
+        file.strip_suffix("runtime/proc.go")
+    }
+
     pub fn site(&self, function: &Function) -> Result<Site, CodeError> {
         self.require_probes()?;
         match self.go {
@@ -191,6 +200,16 @@ impl Program {
             exit_syscall: self.named("runtime.exitsyscall")?.range.start,
         };
         Some(Site { address: jump.ip(), parking: Some(parking) })
+    }
+}
+
+/// Inlining puts the lines of such a file into the program's own functions too.
+pub(crate) fn is_standard_library_file(path: &str, go_root: Option<&str>) -> bool {
+    match go_root {
+        Some(root) => path
+            .strip_prefix(root)
+            .is_some_and(|it| is_in_packages(it, GO_RUNTIME) || is_in_packages(it, GO_LIBRARY)),
+        None => LIBRARY_DIRECTORIES.split(' ').any(|it| path.contains(it)),
     }
 }
 
@@ -264,7 +283,22 @@ fn symbols(elf: &Elf<'_>) -> Vec<Function> {
 
 #[cfg(test)]
 mod tests {
-    use super::Function;
+    use super::{Function, is_standard_library_file};
+
+    #[test]
+    fn files_of_the_standard_library_are_told_from_those_of_the_system() {
+        for (path, go_root, is_standard) in [
+            ("/rustc/1a2b/library/core/src/option.rs", None, true),
+            ("/usr/include/c++/12/bits/stl_vector.h", None, true),
+            ("/src/store/library/log.rs", None, false),
+            ("/usr/lib/go/src/sync/mutex.go", Some("/usr/lib/go/src/"), true),
+            ("/src/store/sync/peer.go", Some("/usr/lib/go/src/"), false),
+            ("net/http/server.go", Some(""), true),
+            ("go.etcd.io/bbolt/db.go", Some(""), false),
+        ] {
+            assert_eq!(is_standard_library_file(path, go_root), is_standard, "{path}");
+        }
+    }
 
     #[test]
     fn functions_of_the_standard_library_are_told_from_those_of_the_system() {

@@ -2,7 +2,7 @@
 
 use super::{AFTER_FAULT, UNREACHED, blocks_of, state_files};
 use crate::CodeError;
-use crate::program::{Elf, Function, Program};
+use crate::program::{Elf, Function, Program, is_standard_library_file};
 use crate::protocol::FileId;
 use addr2line::gimli::{DwarfSections, EndianSlice, LittleEndian};
 use object::{Object, ObjectSection, ReadCache};
@@ -77,6 +77,7 @@ impl Report {
             sections.borrow(|it| EndianSlice::new(it, LittleEndian)),
         );
 
+        let go_root = program.go_source_root();
         let (mut rest, mut has_lines) = (&states[..], false);
         for (function, blocks) in blocks_of(&program) {
             let Some(states) = rest.split_off(..blocks.len()) else { break };
@@ -87,7 +88,8 @@ impl Report {
             let rows = rows.filter_map(|(start, size, it)| {
                 Some((start..start.checked_add(size)?, it.file?, it.line?))
             });
-            for row in rows.chain(go_lines(&program, function)) {
+            let rows = rows.chain(go_lines(&program, function));
+            for row in rows.filter(|it| !is_standard_library_file(it.1, go_root)) {
                 self.add_line(row, &blocks, states);
                 has_lines = true;
             }
