@@ -26,6 +26,10 @@ mod recent;
 mod scan;
 mod write;
 
-pub use read::{Events, LINE_BYTES_MAX, Raw, ReadError, Reading, Torn, read};
+pub use read::{Events, Raw, ReadError, Reading, Torn, read};
 pub use read::{parse_i64, parse_pair};
 pub use write::Writer;
+
+/// The longest line that is read, in bytes. A line longer than this is no event, and must not fill
+/// the memory before somebody says so.
+pub const LINE_BYTES_MAX: usize = 64 << 20;

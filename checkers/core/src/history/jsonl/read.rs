@@ -11,6 +11,7 @@
 //! an error: to drop a line from the middle would make false accusations. Blank lines at the end
 //! are no lines.
 
+use super::LINE_BYTES_MAX;
 use super::ahead::Ahead;
 use super::fast::{self, Plain, Values};
 use super::known::Known;
@@ -26,10 +27,6 @@ use serde::Deserialize;
 use serde_json::value::RawValue;
 use std::collections::BTreeMap;
 use std::io::{self, BufRead};
-
-/// The longest line that is read, in bytes. A line longer than this is no event, and must not fill
-/// the memory before somebody says so.
-pub const LINE_BYTES_MAX: usize = 64 << 20;
 
 /// A history that was read.
 #[derive(Debug)]
