@@ -296,6 +296,10 @@ impl Invocation {
         if let Some(is_run) = command.map(|word| word == "run") {
             jepsen_values::translate(&mut words, is_run);
         }
+        if let Some(command) = parse_check(&words) {
+            let preferences = Preferences { is_verbose: false, progress: preferred_progress()? };
+            return Ok(Self { command, color: Color::default(), environment: None, preferences });
+        }
         let mut parser = parser();
         let matches = parser.try_get_matches_from_mut(words)?;
         let mut parsed = Self::from_arg_matches(&matches).map_err(|it| it.format(&mut parser))?;
@@ -318,6 +322,16 @@ impl Invocation {
         }
         Ok(parsed)
     }
+}
+
+/// Building the whole parser takes longer than checking a short history. Help, global flags and
+/// errors are left to it.
+fn parse_check(words: &[OsString]) -> Option<Action> {
+    words.get(1).filter(|it| *it == "check")?;
+    let parser = FunctionArgs::augment_args(CheckArgs::augment_args(clap::Command::new("check")));
+    let flags = parser.try_get_matches_from(&words[1..]).ok()?;
+    let args = CheckArgs::from_arg_matches(&flags).ok()?;
+    Some(Action::Check { args, functions: FunctionArgs::from_arg_matches(&flags).ok()? })
 }
 
 fn preferred_progress() -> Result<Option<Progress>, clap::Error> {
@@ -362,7 +376,17 @@ pub fn parser() -> clap::Command {
 
 #[cfg(test)]
 mod tests {
-    use super::{Invocation, parser};
+    use super::{Invocation, parse_check, parser};
+
+    #[test]
+    fn the_parser_of_check_agrees_with_the_whole_one() {
+        for flags in ["a", "a b -m kv --json", "- --verbose --budget 3s", "a --modl kv", "-h"] {
+            let line = format!("tribunal check {flags}");
+            let whole = Invocation::parse_words(line.split(' ').chain(["--color=auto"]));
+            let alone = parse_check(&Vec::from_iter(line.split(' ').map(Into::into)));
+            assert_eq!(format!("{alone:?}"), format!("{:?}", whole.ok().map(|it| it.command)));
+        }
+    }
 
     #[test]
     fn every_command_with_an_environment_takes_an_argument_after_it() {

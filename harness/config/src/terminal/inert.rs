@@ -4,6 +4,8 @@
 //! GitHub, Azure Pipelines and TeamCity anywhere in it (`##[error]`, `##vso[`, `##teamcity[`).
 
 use crate::terminal::colour::SEQUENCES;
+use regex::{Captures, Regex};
+use std::sync::LazyLock;
 
 /// What a terminal would obey: controls, and marks that turn the direction of what follows.
 #[inline]
@@ -64,17 +66,16 @@ pub(crate) fn output(text: &str) -> String {
 /// The same for JSON, whose values must not change: what would be obeyed is escaped instead. No
 /// line of a document starts with a colon.
 pub(crate) fn json(document: &serde_json::Value) -> String {
-    let mut inert = String::new();
-    let mut previous = ' ';
-    for c in format!("{document:#}").chars() {
-        if (c == '#' && previous == '#') || (c != '\n' && is_obeyed(c)) {
-            inert.push_str(&format!("\\u{:04x}", u32::from(c)));
-        } else {
-            inert.push(c);
-        }
-        previous = c;
-    }
-    inert
+    // This crate is not optimized, so a library passes over the ordinary characters.
+    static SUSPECT: LazyLock<Regex> =
+        LazyLock::new(|| Regex::new("##+|[^\n -~]").expect("the pattern is valid"));
+    let escape = |found: &Captures<'_>| {
+        String::from_iter(found[0].char_indices().map(|(at, c)| match at > 0 || is_obeyed(c) {
+            true => format!("\\u{:04x}", u32::from(c)),
+            false => c.to_string(),
+        }))
+    };
+    SUSPECT.replace_all(&format!("{document:#}"), escape).into_owned()
 }
 
 #[cfg(test)]

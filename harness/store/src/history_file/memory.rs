@@ -2,6 +2,7 @@
 
 use nix::sys::resource::{RLIM_INFINITY, Resource, getrlimit};
 use std::path::Path;
+use std::sync::LazyLock;
 
 /// Room for what is allocated between two checks, and for the arena of another thread.
 const MARGIN_BYTES: u64 = 128 << 20;
@@ -54,7 +55,8 @@ fn allocatable_bytes() -> Option<u64> {
 
 /// How much more memory the cgroup allows this process to use.
 fn usable_bytes() -> Option<u64> {
-    Some(cgroup_limit_bytes()?.saturating_sub(resident_bytes()?))
+    static LIMIT: LazyLock<Option<u64>> = LazyLock::new(cgroup_limit_bytes);
+    Some((*LIMIT)?.saturating_sub(resident_bytes()?))
 }
 
 /// How much more memory this process can have; nothing if no limit is known.

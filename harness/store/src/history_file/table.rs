@@ -41,6 +41,11 @@ pub(super) fn delimiter(beginning: &[u8]) -> Option<u8> {
     if matches!(line.trim_ascii_start().first()?, b'{' | b'[' | b'(') {
         return None;
     }
+    // Building a reader costs more than reading a short history.
+    let text = String::from_utf8_lossy(line).to_ascii_lowercase();
+    if !REQUIRED.iter().all(|field| text.contains(field)) {
+        return None;
+    }
     b",;\t".iter().copied().find(|delimiter| {
         let mut reader = csv::ReaderBuilder::new().delimiter(*delimiter).from_reader(line);
         let Ok(header) = reader.headers() else { return false };
