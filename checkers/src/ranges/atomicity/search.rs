@@ -8,8 +8,7 @@ use super::schedule::{Pair, Position, Schedule};
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
-/// Bounds the memory.
-const CLAUSES_MAX: usize = 500_000;
+const LEARNED_BYTES_MAX: usize = 256 << 20;
 
 /// Every order that satisfies the rules has one of these pairs.
 #[derive(Clone)]
@@ -51,6 +50,7 @@ pub(super) struct Search<'a> {
     positions: Vec<Position>,
     reasons: Vec<Reason>,
     clauses: Vec<Clause>,
+    learned_bytes: usize,
     /// For each operation, the clauses that are satisfied by a pair with it.
     watchers: Vec<BTreeSet<usize>>,
     unchecked: BTreeSet<usize>,
@@ -68,6 +68,7 @@ impl<'a> Search<'a> {
             rules,
             reasons: Vec::new(),
             clauses: Vec::new(),
+            learned_bytes: 0,
             watchers: vec![BTreeSet::new(); operations],
             unchecked: (0..operations).collect(),
             last_conflicts: vec![0; operations],
@@ -86,7 +87,7 @@ impl<'a> Search<'a> {
         }
         while let Some(rule) = self.next_rule() {
             let Some(clause) = self.check(rule) else { continue };
-            if is_stopped() || self.clauses.len() > CLAUSES_MAX {
+            if is_stopped() || self.learned_bytes > LEARNED_BYTES_MAX {
                 return Err(NoOrder::Stopped);
             }
             self.satisfy(rule, clause)?;
@@ -175,7 +176,7 @@ impl<'a> Search<'a> {
         let Some(guess) = guess else { return Err(NoOrder::Contradiction(operations)) };
         self.schedule.truncate(guess);
         self.reasons.truncate(guess);
-        operations.shrink_to_fit();
+        self.learned_bytes += size_of_val(&pairs[..]) + size_of_val(&operations[..]);
         let clause = Clause { pairs, operations };
         self.clauses.push(clause.clone());
         self.last_conflicts[rule] = learned;
