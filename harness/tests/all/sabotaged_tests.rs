@@ -121,9 +121,25 @@ def email(db):
 def test_sign_up(db, email):
     with db: db.cursor().execute('INSERT INTO accounts VALUES (%s)', [email])";
     system.write("test_signup.py", &format!("{TEST}{test}"));
-    expect(&system, &exploration("none", "lost-replies", ""), 1, "fixture-recovery=false");
-    let declared = exploration("none", "lost-replies", "--check fixture-recovery=false");
+    expect(
+        &system,
+        &exploration("none", "lost-replies", "--check recover-within=1s"),
+        1,
+        "fixture-recovery=false",
+    );
+    let checks = "--check fixture-recovery=false --check converge-within=1s";
+    let declared = exploration("none", "lost-replies", checks);
     expect(&system, &declared, 0, "1 passed");
+}
+
+#[test]
+fn a_slow_recovery_is_not_blamed_on_the_fixtures() {
+    let Some(system) = signup() else { return };
+    let breaker = "assert not REFUSALS or REFUSALS.pop()
+    assert signup.sign_up(email) or REFUSALS.extend([False] * 3)
+REFUSALS = []";
+    system.edit("test_signup.py", "assert signup.sign_up(email)", breaker);
+    expect(&system, &exploration("none", "lost-replies", ""), 0, "1 passed");
 }
 
 #[test]

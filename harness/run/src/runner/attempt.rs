@@ -13,6 +13,7 @@ use crate::verdict::recovery::CONFIRMED_AFTER;
 use checkers_core::service::exploration::{AttemptResult, HOLD, Recovery, TestBody};
 use checkers_core::service::test_command::CommandEnd;
 use harness_case::TestCase;
+use harness_config::checks::FIXTURE_RECOVERY;
 use harness_config::values::AttemptMode;
 use harness_control::BodyOrder;
 use nemesis::engine::ClusterStatus;
@@ -28,6 +29,8 @@ use tokio::time::sleep;
 /// After a restart of the service, the command is repeated for so long.
 const AFTER_RESTART: Duration = Duration::from_secs(5);
 const RERUN_PAUSE_MAX: Duration = Duration::from_secs(5);
+const UNUSUAL_FIXTURES: &str = "an invariant failed after a second run of the test, but its \
+    fixtures made other calls than without the fault, and may have left data; use new ids";
 
 pub(super) struct Attempt<'a> {
     pub(super) case: &'a TestCase,
@@ -131,10 +134,16 @@ impl Attempt<'_> {
             let recovery = self.await_recovery(command, calls, &mut result.body).await?;
             result.recovery = Some(recovery);
             // What a failed teardown has left would look like a duplicate of the service.
-            let rechecks = case.spec.attempt == Some(AttemptMode::Recheck)
-                && !self.is_teardown_suspect(command);
+            let rechecks =
+                case.spec.attempt == Some(AttemptMode::Recheck) && !command.had_failed_teardown;
             if recovery == Recovery::Passed && rechecks {
-                let again = self.checks.await_invariants(command, 0).await;
+                let mut again = self.checks.await_invariants(command, 0).await;
+                if again.are_violated() && self.is_teardown_suspect() {
+                    again = self.check_after_working_teardown(command).await?;
+                    if !again.hold() {
+                        return Ok(CommandEnd::NotRun(UNUSUAL_FIXTURES.to_owned()));
+                    }
+                }
                 result.is_repeatable = again.hold();
                 if !again.hold() {
                     invariants = again;
@@ -150,10 +159,22 @@ impl Attempt<'_> {
     }
 
     /// A teardown that swallows its error still makes other calls than it does without a fault.
-    fn is_teardown_suspect(&self, command: &TestCommand<'_>) -> bool {
+    fn is_teardown_suspect(&self) -> bool {
         let usual = self.case.spec.baseline.unwrap_or_default().fixture_messages;
-        command.had_failed_teardown
-            || usual > 0 && self.fixtures.get().is_none_or(|it| it.messages != usual)
+        usual > 0 && self.fixtures.get().is_none_or(|it| it.messages != usual)
+    }
+
+    /// The first repetition replaces broken connections, so the teardown before the second works.
+    async fn check_after_working_teardown(
+        &self,
+        command: &mut TestCommand<'_>,
+    ) -> io::Result<Invariants> {
+        for order in [BodyOrder::RepeatWithNewFixtures, BodyOrder::Repeat] {
+            if !self.repeat_body(command, order, self.case.spec.op_timeout).await? {
+                self.rerun_for(command, Duration::ZERO).await?;
+            }
+        }
+        Ok(self.checks.await_invariants(command, 0).await)
     }
 
     async fn note_fixture_work(&self) {
@@ -325,8 +346,11 @@ impl Attempt<'_> {
             let (is_last, limit) =
                 (began.elapsed() >= deadline, self.case.spec.op_timeout + deadline);
             // A pool may need one failure to notice a dead connection, and a fixture may hold one
-            // for good, which is not the application's fault.
-            for order in [BodyOrder::Repeat, BodyOrder::Repeat, BodyOrder::RepeatWithNewFixtures] {
+            // for good. Unless that is declared, new fixtures come last, because a slow recovery
+            // would seem to need them.
+            let may_renew = is_last || !self.case.checks().enforces(FIXTURE_RECOVERY);
+            let renewal = may_renew.then_some(BodyOrder::RepeatWithNewFixtures);
+            for order in [BodyOrder::Repeat; 2].into_iter().chain(renewal) {
                 body.needed_new_fixtures |= order != BodyOrder::Repeat;
                 body.has_repeated = self.repeat_body(command, order, limit).await?;
                 if body.has_repeated {

@@ -141,6 +141,12 @@ impl Strategy for Explorer {
             let slowdown = SLOWDOWN_MAX * attempt.tries.min(TRIES_MAX).pow(2);
             spec.op_timeout =
                 slowdown * Duration::from_millis(exploration.command_ms) + SLOWDOWN_MARGIN;
+            // Old fixtures are not awaited if they never work twice, or if a pass is ruled out.
+            if exploration.baseline.repeats_body
+                && (!exploration.keeps_fixtures || exploration.gap.is_some())
+            {
+                spec.checks.push(CheckSetting::Disable(FIXTURE_RECOVERY.to_owned()));
+            }
             if attempt.is_confirmation {
                 spec.attempt = Some(AttemptMode::Confirm);
             }
@@ -187,8 +193,7 @@ impl Strategy for Explorer {
             attempt.state = State::Inconclusive(summary::MORE_EFFECTS.to_owned());
         }
         if attempt.state == State::Passed {
-            let are_fixtures_stuck = exploration.keeps_fixtures
-                && body.has_repeated
+            let are_fixtures_stuck = body.has_repeated
                 && body.needed_new_fixtures
                 && observed.case.checks().enforces(FIXTURE_RECOVERY);
             let is_reordered = !has_same_order(&order, &exploration.effect_order);
