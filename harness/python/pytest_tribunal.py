@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import contextlib
 import functools
+import gc
 import inspect
 import json
 import os
@@ -169,6 +170,15 @@ class _ExploredTest:
                     self._has_failed_teardown = True
             if self._order in (None, "continue"):
                 return True
+            gc.collect()  # Captured log records refer to exceptions until the teardown ends.
+
+    @pytest.hookimpl(tryfirst=True)
+    def pytest_runtest_teardown(self) -> None:
+        """pytest keeps a failure for debuggers, and its frames can keep connections open."""
+        if hasattr(sys, "last_value"):
+            for name in ("last_type", "last_value", "last_traceback", "last_exc"):
+                vars(sys).pop(name, None)
+            gc.collect()
 
     @pytest.hookimpl(hookwrapper=True, trylast=True)
     def pytest_runtest_call(self, item: Any) -> Iterator[None]:

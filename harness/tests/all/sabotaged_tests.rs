@@ -106,6 +106,29 @@ BUSY = []";
 }
 
 #[test]
+fn what_pytest_or_a_fixture_keeps_is_not_blamed_on_the_application() {
+    let Some(system) = signup() else { return };
+    for (set, code, phrase) in [("weakref.WeakSet", 0, "1 passed"), ("set", 1, "its fixtures kept")]
+    {
+        let test = format!(
+            "import pytest, signup, uuid, weakref
+OPEN = {set}()
+class Connection: pass
+@pytest.fixture(autouse=True)
+def unused_database(): assert not OPEN
+@pytest.mark.tribunal_explore
+def test_sign_up():
+    OPEN.add(connection := Connection())
+    assert signup.sign_up(str(uuid.uuid4()))
+    OPEN.remove(connection)"
+        );
+        system.write("test_signup.py", &test);
+        let line = exploration("none", "lost-replies", "--check recover-within=1s");
+        assert!(!expect(&system, &line, code, phrase).contains("has a finding"));
+    }
+}
+
+#[test]
 fn a_broken_connection_in_a_session_fixture_has_to_be_declared() {
     let Some(system) = signup() else { return };
     system.edit("tribunal.toml", "[effects]\nrun", "#");

@@ -31,6 +31,8 @@ const AFTER_RESTART: Duration = Duration::from_secs(5);
 const RERUN_PAUSE_MAX: Duration = Duration::from_secs(5);
 const UNUSUAL_FIXTURES: &str = "an invariant failed after a second run of the test, but its \
     fixtures made other calls than without the fault, and may have left data; use new ids";
+const STUCK_FIXTURES: &str = "the test passed again only in a new process, because its fixtures \
+    kept failing; its output shows whether they or the application are stuck";
 
 pub(super) struct Attempt<'a> {
     pub(super) case: &'a TestCase,
@@ -131,7 +133,10 @@ impl Attempt<'_> {
         if reruns && is_baseline {
             self.try_repetitions(command, result).await?;
         } else if reruns {
-            let recovery = self.await_recovery(command, calls, &mut result.body).await?;
+            let Some(recovery) = self.await_recovery(command, calls, &mut result.body).await?
+            else {
+                return Ok(CommandEnd::NotRun(STUCK_FIXTURES.to_owned()));
+            };
             result.recovery = Some(recovery);
             // What a failed teardown has left would look like a duplicate of the service.
             let rechecks =
@@ -333,12 +338,13 @@ impl Attempt<'_> {
     }
 
     /// The whole deadline is awaited at once, since another cluster may not get stuck again.
+    /// Nothing if only the fixtures are known to be stuck.
     async fn await_recovery(
         &self,
         command: &mut TestCommand<'_>,
         calls: &[Call],
         body: &mut TestBody,
-    ) -> io::Result<Recovery> {
+    ) -> io::Result<Option<Recovery>> {
         let (began, deadline) = (Instant::now(), self.recovery_deadline());
         let repeats = self.case.spec.baseline.is_some_and(|it| it.repeats_body);
         let (mut is_process_stuck, failed_line) = (false, command.failed_line);
@@ -354,35 +360,42 @@ impl Attempt<'_> {
                 body.needed_new_fixtures |= order != BodyOrder::Repeat;
                 body.has_repeated = self.repeat_body(command, order, limit).await?;
                 if body.has_repeated {
-                    return Ok(Recovery::Passed);
+                    return Ok(Some(Recovery::Passed));
                 }
             }
             is_process_stuck = is_last || !command.is_waiting() && began.elapsed() >= limit;
             sleep((began.elapsed() / 2).min(RERUN_PAUSE_MAX)).await;
         }
+        let has_failed_fixtures = command.has_failed_fixtures;
         let recovery = self.rerun_for(command, deadline.saturating_sub(began.elapsed())).await?;
-        if recovery == Recovery::Passed && is_process_stuck {
-            body.is_broken_by_abort = !self.survives_abort(command, failed_line).await?;
-            return Ok(if body.is_broken_by_abort {
-                Recovery::KeptFailing
-            } else {
-                Recovery::Stuck
-            });
-        } else if recovery == Recovery::Passed {
-            return Ok(recovery);
-        } else if self.case.spec.attempt == Some(AttemptMode::Confirm) {
-            return Ok(Recovery::Stuck);
-        }
+        Ok(Some(match recovery {
+            Recovery::Passed if !is_process_stuck => recovery,
+            Recovery::Passed if has_failed_fixtures => return Ok(None),
+            Recovery::Passed => {
+                body.is_broken_by_abort = !self.survives_abort(command, failed_line).await?;
+                if body.is_broken_by_abort { Recovery::KeptFailing } else { Recovery::Stuck }
+            }
+            _ if self.case.spec.attempt == Some(AttemptMode::Confirm) => Recovery::Stuck,
+            _ => self.rerun_after_restart(command, calls).await?,
+        }))
+    }
+
+    /// The service was stuck if a test that kept failing passes after its restart.
+    async fn rerun_after_restart(
+        &self,
+        command: &mut TestCommand<'_>,
+        calls: &[Call],
+    ) -> io::Result<Recovery> {
         // A node that calls no other is a store, which a restart might empty.
         let is_caller = |node: &NodeId| calls.iter().any(|it| it.caller == Endpoint::Node(*node));
         let callers = self.case.roster().victims().into_iter().filter(is_caller);
         let callers = Vec::from_iter(callers.map(|node| node.to_string())).join(" ");
         if callers.is_empty() {
-            return Ok(recovery);
+            return Ok(Recovery::KeptFailing);
         }
         self.take_steps(&format!("kill {callers}; heal")).await;
         Ok(match self.rerun_for(command, AFTER_RESTART).await? {
-            Recovery::KeptFailing => recovery,
+            Recovery::KeptFailing => Recovery::KeptFailing,
             Recovery::Passed | Recovery::Stuck => Recovery::Stuck,
         })
     }

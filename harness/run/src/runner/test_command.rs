@@ -26,6 +26,8 @@ pub(super) struct TestCommand<'a> {
     /// Whether it went on to another body after the one that was explored.
     pub(super) has_further_bodies: bool,
     pub(super) had_failed_teardown: bool,
+    /// Whether its last run ended before the body.
+    pub(super) has_failed_fixtures: bool,
     /// Where its body last failed, if it has said so.
     pub(super) failed_line: Option<u32>,
 }
@@ -48,6 +50,7 @@ impl<'a> TestCommand<'a> {
             has_invariant,
             has_further_bodies,
             had_failed_teardown: false,
+            has_failed_fixtures: false,
             failed_line: None,
         }
     }
@@ -72,11 +75,13 @@ impl<'a> TestCommand<'a> {
         order: BodyOrder,
         limit: Duration,
     ) -> io::Result<Option<CommandEnd>> {
-        Ok(match self.advance(order, limit).await? {
+        let end = match self.advance(order, limit).await? {
             Ok(Announcement::Begins { .. }) => None,
             Ok(_) => Some(CommandEnd::Failed("did not reach the body of its test".to_owned())),
             Err(end) => Some(end),
-        })
+        };
+        self.has_failed_fixtures = end.is_some();
+        Ok(end)
     }
 
     /// Returns at the end of the body, or else at that of the command.
