@@ -210,7 +210,7 @@ impl Profile {
     pub(crate) fn allows_step(&self, fault: &str) -> bool {
         let class = registry::class_of(fault);
         !self.selection.excludes(fault)
-            && self.faults.iter().any(|it| registry::class_of(it) == class)
+            && (self.allows(fault) || self.faults.iter().any(|it| registry::class_of(it) == class))
     }
 
     /// Whether such faults may add up to most nodes; nothing if they stop no node.

@@ -197,13 +197,17 @@ impl Encoding {
         if self.sizes.is_none() {
             return text.into();
         }
-        let is_of_value = |c: char| c.is_ascii_alphanumeric() || "-_".contains(c);
-        let decode = |piece: &'a str| {
-            let (word, end) =
-                piece.split_at(piece.find(|c| !is_of_value(c)).unwrap_or(piece.len()));
-            [self.decode_word(word).map_or(word.into(), Cow::Owned), end.into()]
-        };
-        text.split_inclusive(|c| !is_of_value(c)).flat_map(decode).collect::<String>().into()
+        let is_of_value = |byte: u8| byte.is_ascii_alphanumeric() || byte == b'-' || byte == b'_';
+        let (mut decoded, mut rest) = (String::new(), text);
+        while !rest.is_empty() {
+            let length = rest.bytes().position(|it| !is_of_value(it)).unwrap_or(rest.len());
+            let (word, tail) = rest.split_at(length);
+            let gap = tail.bytes().position(is_of_value).unwrap_or(tail.len());
+            decoded += self.decode_word(word).as_deref().unwrap_or(word);
+            decoded += &tail[..gap];
+            rest = &tail[gap..];
+        }
+        decoded.into()
     }
 
     /// The same for each string of a result.
@@ -234,7 +238,11 @@ impl Encoding {
     fn decode_word(&self, word: &str) -> Option<String> {
         let digits =
             if self.are_strings { word.strip_prefix('v')?.split_once('_')?.0 } else { word };
-        if let Some(number) = digits.parse().ok().filter(|number| self.value(*number) == word) {
+        // Parsing is slow for thousands of zeros. One stays, in case it is the number.
+        let padding = digits.bytes().take_while(|it| *it == b'0').count().saturating_sub(1);
+        if let Some(number) =
+            digits[padding..].parse().ok().filter(|number| self.value(*number) == word)
+        {
             return Some(number.to_string());
         }
         // A wrong number of zeros would still parse, and they would fill the evidence.

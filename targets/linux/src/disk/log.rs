@@ -10,6 +10,7 @@ mod names;
 use super::tree::{Tree, copy_directory, handle_path};
 use checkers_core::value_path::trace::Loss;
 use contents::Mapping;
+use nix::sys::stat::{FileStat, fstat};
 use std::collections::{BTreeMap, VecDeque};
 use std::fs;
 use std::io;
@@ -146,8 +147,8 @@ impl DiskLog {
 
     /// What a sync of these bytes of a file, or of a directory, covers.
     pub fn scope_of(&mut self, file: &impl AsFd, bytes: Range<u64>) -> io::Result<SyncScope> {
-        let inode = nix::sys::stat::fstat(file)?.st_ino;
-        Ok(SyncScope::Inode { inode, bytes, path: self.path_of_file(file)? })
+        let status = fstat(file)?;
+        Ok(SyncScope::Inode { inode: status.st_ino, bytes, path: self.cached_path(file, &status) })
     }
 
     pub fn begin_sync(&mut self, scope: &SyncScope) -> io::Result<Mark> {
@@ -293,14 +294,17 @@ impl DiskLog {
 
     /// The same for the file of a handle.
     pub(super) fn path_of_file(&mut self, file: &impl AsFd) -> io::Result<Arc<str>> {
-        let status = nix::sys::stat::fstat(file)?;
+        Ok(self.cached_path(file, &fstat(file)?))
+    }
+
+    fn cached_path(&mut self, file: &impl AsFd, status: &FileStat) -> Arc<str> {
         // With several links, the path depends on the handle.
         let has_one_name = status.st_nlink == 1 || status.st_mode & libc::S_IFMT == libc::S_IFDIR;
         if let Some(path) = self.paths.get(&status.st_ino).filter(|_| has_one_name) {
-            return Ok(Arc::clone(path));
+            return Arc::clone(path);
         }
         let path = self.path_of(file, "".as_ref());
         self.paths.extend(has_one_name.then(|| (status.st_ino, Arc::clone(&path))));
-        Ok(path)
+        path
     }
 }

@@ -41,20 +41,17 @@ impl Mapping {
 
 impl DiskLog {
     pub fn write(&mut self, file: &File, offset: u64, data: &[u8]) -> io::Result<()> {
-        let status = file.metadata()?;
+        let status = nix::sys::stat::fstat(file)?;
+        let (inode, size) = (status.st_ino, status.st_size.cast_unsigned());
         let end = offset.checked_add(data.len() as u64).filter(|end| i64::try_from(*end).is_ok());
         let (start, end) = (offset - offset % BLOCK_BYTES, end.ok_or(Errno::EINVAL)?);
-        self.scan_mapping(status.ino(), start..end)?;
-        let old_end = end.next_multiple_of(BLOCK_BYTES).min(status.len());
+        self.scan_mapping(inode, start..end)?;
+        let old_end = end.next_multiple_of(BLOCK_BYTES).min(size);
         let mut old = vec![0; old_end.saturating_sub(start) as usize];
         file.read_exact_at(&mut old, start)?;
-        let path = self.path_of_file(file)?;
+        let path = self.cached_path(file, &status);
         file.write_all_at(data, offset)?;
-        self.log_updates(Update::of_write(
-            (status.ino(), &path),
-            (status.len(), &old),
-            (offset, data),
-        ));
+        self.log_updates(Update::of_write((inode, &path), (size, &old), (offset, data)));
         Ok(())
     }
 
