@@ -44,6 +44,7 @@ prerequisites! {
     Fuse = "fuse",
     Go = "go",
     Java = "java",
+    KernelForwarding = "kernel-forwarding",
     Mariadb = "mariadb",
     Minio = "minio",
     Namespaces = "namespaces",

@@ -95,6 +95,10 @@ pub fn start_with(
     if !deployment.outlives_run() && case.roster().counts_calls {
         case.roster().observe_calls(&mut environment);
     }
+    if std::env::var_os("TRIBUNAL_KERNEL_FORWARDING").is_none_or(|it| it != "0") {
+        // A kernel that lacks it only makes the run more expensive.
+        let _ = environment.offload_clear_links();
+    }
     watch_children(case, &mut environment)?;
     environment.ask_for_members(case.target.system);
     if let Some(beside) = case.target.system.beside(environment.address_book()) {

@@ -17,6 +17,9 @@ pub const DESTINATION: u32 = 16;
 /// How `nft` calls the type of an IPv4 address; it only matters to who lists the table.
 pub const IPV4_ADDRESS: u32 = 7;
 
+/// The same for the index of an interface.
+const INTERFACE_INDEX: u32 = 20;
+
 /// A table. Dropped, it is gone.
 #[derive(Debug)]
 pub struct Table {
@@ -74,16 +77,43 @@ impl Change<'_> {
         });
     }
 
+    /// Makes a map from keys of this length to the indexes of interfaces.
+    pub(crate) fn map_to_interfaces(&mut self, name: &str, key_bytes: u32) {
+        let table = text(&self.table.name);
+        self.request("a map", libc::NFT_MSG_NEWSET, libc::NLM_F_CREATE, |b| {
+            b.attribute(1, &table);
+            b.attribute(2, &text(name));
+            number(b, 3, libc::NFT_SET_MAP);
+            b.attribute(5, &key_bytes.to_be_bytes());
+            b.attribute(6, &INTERFACE_INDEX.to_be_bytes());
+            number(b, 7, size_of::<c_int>() as c_int);
+            number(b, 10, 0);
+        });
+    }
+
     /// Makes a chain that packets pass at this hook.
     pub fn chain(&mut self, name: &str, hook: u32, priority: i32) {
+        self.chain_at(name, |b| {
+            b.attribute(1, &hook.to_be_bytes());
+            b.attribute(2, &priority.to_be_bytes());
+        });
+    }
+
+    /// Makes a chain for the packets that arrive at these interfaces.
+    pub(crate) fn ingress_chain(&mut self, name: &str, interfaces: impl Iterator<Item = String>) {
+        self.chain_at(name, |b| {
+            number(b, 1, libc::NF_NETDEV_INGRESS);
+            number(b, 2, 0);
+            b.nest(4 | NESTED, |b| interfaces.for_each(|it| b.attribute(1, &text(&it))));
+        });
+    }
+
+    fn chain_at(&mut self, name: &str, hook: impl FnOnce(&mut Batch)) {
         let table = text(&self.table.name);
         self.request("the chain", libc::NFT_MSG_NEWCHAIN, libc::NLM_F_CREATE, |b| {
             b.attribute(1, &table);
             b.attribute(3, &text(name));
-            b.nest(4 | NESTED, |b| {
-                b.attribute(1, &hook.to_be_bytes());
-                b.attribute(2, &priority.to_be_bytes());
-            });
+            b.nest(4 | NESTED, hook);
             b.attribute(7, &text("filter"));
         });
     }
@@ -101,20 +131,30 @@ impl Change<'_> {
 
     /// Replaces what a set holds.
     pub fn replace(&mut self, set: &str, keys: Vec<Vec<u8>>) {
+        self.replace_entries(set, keys.into_iter().map(|key| (key, None)).collect());
+    }
+
+    /// The same for a map, in which each key has a value.
+    pub(crate) fn replace_entries(&mut self, set: &str, entries: Vec<(Vec<u8>, Option<c_int>)>) {
         let table = text(&self.table.name);
         self.request("an empty set", libc::NFT_MSG_DELSETELEM, 0, |b| {
             b.attribute(1, &table);
             b.attribute(2, &text(set));
         });
-        if keys.is_empty() {
+        if entries.is_empty() {
             return;
         }
         self.request("elements", libc::NFT_MSG_NEWSETELEM, libc::NLM_F_CREATE, |b| {
             b.attribute(1, &table);
             b.attribute(2, &text(set));
             b.nest(3 | NESTED, |b| {
-                for key in keys {
-                    b.nest(1 | NESTED, |b| b.nest(1 | NESTED, |b| b.attribute(1, &key)));
+                for (key, value) in entries {
+                    b.nest(1 | NESTED, |b| {
+                        b.nest(1 | NESTED, |b| b.attribute(1, &key));
+                        if let Some(value) = value {
+                            b.nest(2 | NESTED, |b| b.attribute(1, &value.to_ne_bytes()));
+                        }
+                    });
                 }
             });
         });
@@ -188,6 +228,27 @@ pub fn lookup(b: &mut Batch, set: &str, flags: c_int) {
         number(b, 2, libc::NFT_REG32_00);
         number(b, 5, flags);
     });
+}
+
+/// Keeps only these bits of the byte in the first register.
+pub(crate) fn mask_byte(b: &mut Batch, bits: u8) {
+    expression(b, "bitwise", |b| {
+        number(b, 1, libc::NFT_REG_1);
+        number(b, 2, libc::NFT_REG_1);
+        number(b, 3, 1);
+        b.nest(4 | NESTED, |b| b.attribute(1, &[bits]));
+        b.nest(5 | NESTED, |b| b.attribute(1, &[0]));
+    });
+}
+
+/// If the map has the key in the registers, sends the packet through the interface of that key.
+pub(crate) fn forward_by_map(b: &mut Batch, map: &str) {
+    expression(b, "lookup", |b| {
+        b.attribute(1, &text(map));
+        number(b, 2, libc::NFT_REG_1);
+        number(b, 3, libc::NFT_REG_1);
+    });
+    expression(b, "fwd", |b| number(b, 1, libc::NFT_REG_1));
 }
 
 pub fn count(b: &mut Batch) {

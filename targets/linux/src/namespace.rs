@@ -27,7 +27,7 @@ use std::sync::Arc;
 use targets_core::links::{Endpoint, LinkMatrix};
 
 /// Where an endpoint hears probes.
-const PROBE_PORT: u16 = 7007;
+pub(crate) const PROBE_PORT: u16 = 7007;
 
 /// Beyond [`crate::cluster::NODES_MAX`].
 const CLIENTS_HOST: u8 = 100;
@@ -57,6 +57,7 @@ pub(crate) struct World {
     pub(crate) probes: Vec<Socket>,
     /// By position: the hub's end of each cable.
     pub(crate) ports: Vec<OwnedFd>,
+    pub(crate) hub: OwnedFd,
 }
 
 /// The address of the endpoint at a position of the link matrix.
@@ -71,6 +72,14 @@ pub fn address(endpoint: Endpoint) -> Ipv4Addr {
 /// The Ethernet address of a position: locally administered, the position in its last byte.
 pub(crate) fn mac(position: usize) -> Mac {
     [0x02, 0x54, 0x52, 0x49, 0x42, position as u8]
+}
+
+pub(crate) fn port_name(position: usize) -> String {
+    format!("p{position}")
+}
+
+pub(crate) fn port_index(position: usize) -> i32 {
+    PORT_INDEX + position as i32
 }
 
 /// Moves the calling thread into a new network namespace and returns a descriptor of it.
@@ -111,14 +120,14 @@ fn build_here(nodes: u8, given: &[PathBuf]) -> Result<World, NamespaceError> {
     let sites = endpoints.iter().enumerate();
     let sites = sites.map(|(position, one)| open_site(*one, given.get(position)));
     let sites = sites.collect::<Result<Vec<_>, _>>()?;
-    // The last namespace is the hub's. Its interfaces and ports keep it alive.
-    anonymous().map_err(|errno| refused(Piece::NetworkNamespace, "the hub", errno))?;
+    // The last namespace is the hub's.
+    let hub = anonymous().map_err(|errno| refused(Piece::NetworkNamespace, "the hub", errno))?;
     let route = NetlinkSocket::routes().map_err(|error| refused_by(Piece::Veth, &error))?;
     let mut cables = Batch::default();
     for (position, site) in sites.iter().enumerate() {
         cables.add_veth(
             format!("the veth pair of {}", site.endpoint),
-            &NearEnd { name: &format!("p{position}"), index: PORT_INDEX + position as i32 },
+            &NearEnd { name: &port_name(position), index: port_index(position) },
             &FarEnd {
                 name: "eth0",
                 index: ETH0_INDEX,
@@ -128,14 +137,14 @@ fn build_here(nodes: u8, given: &[PathBuf]) -> Result<World, NamespaceError> {
         );
     }
     route.commit(&cables).map_err(|error| refused_by(Piece::Veth, &error))?;
-    let mut world = World { endpoints: Vec::new(), probes: Vec::new(), ports: Vec::new() };
+    let mut world = World { endpoints: Vec::new(), probes: Vec::new(), ports: Vec::new(), hub };
     for (position, site) in sites.into_iter().enumerate() {
-        let port = sys::packet_socket(PORT_INDEX + position as i32).map_err(|(step, errno)| {
+        let port = sys::ipv4_packet_socket(port_index(position)).map_err(|(step, errno)| {
             refused(Piece::PacketSocket, &format!("the port of {}, {step}", site.endpoint), errno)
         })?;
         configure(&site, position, &endpoints)?;
         route
-            .await_link(&format!("the port of {}", site.endpoint), PORT_INDEX + position as i32)
+            .await_link(&format!("the port of {}", site.endpoint), port_index(position))
             .map_err(|error| refused_by(Piece::Veth, &error))?;
         world.endpoints.push(Arc::new(site.namespace));
         world.probes.push(site.probe);

@@ -83,7 +83,12 @@ impl NetlinkSocket {
         let mut left = batch.objects.len();
         let mut buffer = vec![0; 64 << 10];
         while left > 0 {
-            let length = recv(self.0.as_raw_fd(), &mut buffer, MsgFlags::empty()).map_err(whole)?;
+            // A kernel that refuses a whole transaction does not answer its requests.
+            let flags = if failure.is_some() { MsgFlags::MSG_DONTWAIT } else { MsgFlags::empty() };
+            let length = match recv(self.0.as_raw_fd(), &mut buffer, flags) {
+                Ok(length) => length,
+                Err(errno) => return Err(failure.unwrap_or_else(|| whole(errno))),
+            };
             for (sequence, code) in acknowledgements(&buffer[..length]) {
                 let object = batch.objects.get(sequence as usize);
                 // The frame of a transaction is only answered if all of it failed.

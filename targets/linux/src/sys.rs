@@ -128,6 +128,11 @@ pub(crate) fn packet_socket(interface_index: c_int) -> Result<OwnedFd, (&'static
     socket_for_packets(interface_index, libc::ETH_P_ALL)
 }
 
+/// The same for IPv4 only. Unlike that one, it does not get what an ingress rule has forwarded.
+pub(crate) fn ipv4_packet_socket(interface_index: c_int) -> Result<OwnedFd, (&'static str, Errno)> {
+    socket_for_packets(interface_index, libc::ETH_P_IP)
+}
+
 /// A packet socket that sends through one interface, and hears nothing.
 ///
 /// # Errors

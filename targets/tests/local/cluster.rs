@@ -52,10 +52,29 @@ pub(crate) fn with_disks(spec: LocalSpec) -> Local {
 
 /// A cluster whose nodes do not run.
 pub(crate) fn build(nodes: u8, enclosed: Enclosed, folder: &Path) -> Local {
-    match Local::build(spec(nodes, Fabric::Namespaces(enclosed), folder)) {
+    let mut local = match Local::build(spec(nodes, Fabric::Namespaces(enclosed), folder)) {
         Err(BuildError::Refused(refused)) => exit_as_missing(Prerequisite::Namespaces, &refused),
         built => built.unwrap(),
+    };
+    if is_offloaded() {
+        offload(&mut local);
     }
+    local
+}
+
+/// Whether this process repeats its case with forwarding in the kernel.
+pub(crate) fn is_offloaded() -> bool {
+    std::env::args().any(|it| it.starts_with(crate::OFFLOADED))
+}
+
+/// Only `nft` can excuse a failure, or a mistake in our rules would look like an old kernel.
+pub(crate) fn offload(local: &mut Local) {
+    let Err(error) = local.offload_clear_links() else { return };
+    let rules = "table netdev t { flags owner; chain c { \
+        type filter hook ingress device lo priority 0; fwd to lo; }; }";
+    let peer = std::process::Command::new("unshare").args(["--net", "nft", rules]).output();
+    assert!(!peer.is_ok_and(|it| it.status.success()), "{error}");
+    exit_as_missing(Prerequisite::KernelForwarding, &error);
 }
 
 /// A cluster that serves.

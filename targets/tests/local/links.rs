@@ -1,7 +1,7 @@
 //! Every property of a link, seen by real packets, beside a link that does not have it.
 
 use crate::cluster::{
-    Echo, N1, N2, build, heal, numbered, running, seen_of, set_one, spec, start_all,
+    Echo, N1, N2, build, heal, is_offloaded, numbered, running, seen_of, set_one, spec, start_all,
 };
 use std::io::{Read, Write};
 use std::net::TcpStream;
@@ -28,7 +28,8 @@ pub(crate) fn clear_links_pass_everything(enclosed: Enclosed, folder: &Path) {
     for link in &seen {
         assert!(whole(link) && link.sent == 10 && link.delay_us.is_some(), "{link:?}");
         let counters = local.link_counters(link.from, link.to);
-        assert_eq!((counters.passed, counters.dropped), (10, 0), "{link:?}");
+        let switched = if is_offloaded() { 0 } else { 10 };
+        assert_eq!((counters.passed, counters.dropped), (switched, 0), "{link:?}");
     }
     assert_eq!(local.switch_overflows(), 0);
 }
@@ -168,6 +169,30 @@ pub(crate) fn a_hold_delivers_later_and_in_order(enclosed: Enclosed, folder: &Pa
     assert_eq!(echo.receive_for(Duration::from_millis(100)), Vec::<Vec<u8>>::new());
     heal(&mut local);
     assert_eq!(echo.receive(50), sent);
+}
+
+pub(crate) fn faults_reach_an_open_connection(enclosed: Enclosed, folder: &Path) {
+    let mut local = running(1, enclosed, folder);
+    let mut stream = connect(&local);
+    for (from, to) in [(CLIENTS, N1), (N1, CLIENTS)] {
+        assert!(local.link_traffic(from, to) > Some(0), "the handshake shows that it is used");
+        for fault in [Link::CUT, Link { hold: true, ..Link::default() }] {
+            let before = local.link_counters(from, to).passed;
+            round_trips(&mut stream, 100);
+            assert_eq!(local.link_counters(from, to).passed - before < 100, is_offloaded());
+
+            set_one(&mut local, from, to, fault);
+            stream.write_all(b"x").unwrap();
+            stream.set_read_timeout(Some(SHORT_ROUND)).unwrap();
+            stream.read_exact(&mut [0]).unwrap_err();
+            heal(&mut local);
+            stream.set_read_timeout(Some(ROUND)).unwrap();
+            stream.read_exact(&mut [0]).unwrap();
+        }
+        set_one(&mut local, from, to, Link { delay_us: 20_000, ..Link::default() });
+        assert!(round_trips(&mut stream, 1).0 >= Duration::from_millis(20));
+        heal(&mut local);
+    }
 }
 
 /// Prints what the switch costs; run with `cargo test --release --test local -- measure`.

@@ -46,7 +46,11 @@ const CASE_WAIT: Duration = Duration::from_secs(120);
 /// A case that runs inside the enclosure.
 type Case = fn(Enclosed, &Path);
 
-const CASES: &[(&str, Case)] = &[
+/// The cases of links run a second time with this prefix.
+const OFFLOADED: &str = "offloaded::";
+
+const LINK_CASES: &[(&str, Case)] = &[
+    ("faults_reach_an_open_connection", links::faults_reach_an_open_connection),
     ("clear_links_pass_everything", links::clear_links_pass_everything),
     ("a_cut_is_seen_both_ways_and_one_way", links::a_cut_is_seen_both_ways_and_one_way),
     ("a_delay_is_added_to_one_direction", links::a_delay_is_added_to_one_direction),
@@ -56,6 +60,9 @@ const CASES: &[(&str, Case)] = &[
     ("corruption_passes_the_checksums", links::corruption_passes_the_checksums),
     ("a_rate_slows_a_burst", links::a_rate_slows_a_burst),
     ("a_hold_delivers_later_and_in_order", links::a_hold_delivers_later_and_in_order),
+];
+
+const CASES: &[(&str, Case)] = &[
     ("nodes_start_die_and_start_again", processes::nodes_start_die_and_start_again),
     ("a_paused_node_answers_when_resumed", processes::a_paused_node_answers_when_resumed),
     ("an_unordered_death_is_news", processes::an_unordered_death_is_news),
@@ -108,11 +115,12 @@ fn main() -> ExitCode {
 fn run_all(arguments: &Arguments) -> ExitCode {
     let is_root = nix::unistd::geteuid().is_root();
     let users: &[Option<u32>] = if is_root { &[None, Some(NOBODY)] } else { &[None] };
-    let mut names: Vec<&str> = CASES.iter().map(|(name, _)| *name).collect();
+    let mut names: Vec<&str> = CASES.iter().chain(LINK_CASES).map(|(name, _)| *name).collect();
+    names.extend(LINK_CASES.iter().map(|(name, _)| &*format!("{OFFLOADED}{name}").leak()));
     names.extend(OUTSIDE.iter().map(|(name, _)| *name));
     let mut arguments = arguments.clone();
     if arguments.filter.as_deref() == Some("measure") {
-        names.push("measure");
+        names.extend(["measure", "offloaded::measure"]);
         arguments.test_threads = Some(1);
     }
     // Another user may not be able to enter the build directory.
@@ -214,12 +222,13 @@ fn run_case(name: &str, folder: &Path) -> ExitCode {
         case(folder);
         return ExitCode::SUCCESS;
     }
+    let name = name.trim_start_matches(OFFLOADED);
     let case = match name {
         "measure" => measure,
         "linger" => survivors::linger,
         "exit" => survivors::exit_with_seven,
         "await_signal" => survivors::await_signal,
-        _ => CASES.iter().find(|(known, _)| *known == name).unwrap().1,
+        _ => CASES.iter().chain(LINK_CASES).find(|(known, _)| *known == name).unwrap().1,
     };
     match enter() {
         Ok(Entered::Controller(enclosed)) => {

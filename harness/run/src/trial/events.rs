@@ -17,7 +17,7 @@ pub struct EventsFile {
     pub events: Vec<EventCount>,
     #[serde(default)]
     pub hits: Vec<HitOperation>,
-    /// Hashes of the sequences of message sizes between the nodes.
+    /// Hashes of the sequences of message sizes between the nodes, as far as the switch saw them.
     #[serde(default)]
     pub message_sequences: Vec<u16>,
     /// Hashes of the `Sometimes` and `Reachable` assertions that were satisfied.

@@ -342,6 +342,16 @@ impl RealCluster {
         self.events = Some((hub, logs));
     }
 
+    /// Lets the kernel forward the links without a fault, whose counters then miss most packets.
+    /// To be called after [`Self::watch_events`]. After an error, all links work as before.
+    #[doc(hidden)]
+    pub fn offload_clear_links(&mut self) -> Result<(), EnvironmentError> {
+        self.network.switch()?.offload_clear_links().map_err(|error| EnvironmentError::Failed {
+            what: "forwarding in the kernel".to_owned(),
+            reason: error.to_string(),
+        })
+    }
+
     /// Observes how the child processes of nodes end. To be called before the first start.
     #[doc(hidden)]
     pub fn watch_children(&mut self) -> std::io::Result<ChildWatch> {

@@ -95,7 +95,7 @@ impl Cabled {
         let nodes = spec.nodes;
         let mut world = namespace::build(nodes, existing).map_err(ClusterError::environment)?;
         let at = |id| SocketAddr::from((namespace::address(Endpoint::Node(id)), NODE_PORT));
-        let wire = Box::new(Cables(world.ports));
+        let wire = Box::new(Cables { ports: world.ports, hub: world.hub });
         let switch = Switch::start(wire, nodes, spec.seed).map_err(ClusterError::Thread)?;
         let prober = Prober::new(world.probes.into_iter().map(Some).collect(), nodes);
         let clients = world.endpoints.remove(usize::from(nodes));

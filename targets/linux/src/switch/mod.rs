@@ -12,6 +12,7 @@
 //! [`Switch::set`] returns, no packet passes under the old one any more.
 
 mod fabric;
+mod offload;
 pub(crate) mod packet;
 pub mod table;
 pub mod taps;
@@ -28,6 +29,7 @@ use nix::errno::Errno;
 use nix::poll::{PollFd, PollFlags, ppoll};
 use nix::sys::socket::{MsgFlags, send};
 use nix::sys::time::{TimeSpec, TimeValLike};
+use offload::Offload;
 use std::io::{Read, Write};
 use std::os::fd::{AsFd, AsRawFd};
 use std::os::unix::net::UnixStream;
@@ -79,6 +81,7 @@ enum Order {
     Set(LinkMatrix),
     Learn(Directory),
     Watch(Arc<EventHub>),
+    Offload,
     TraceMarkers,
     ReadTrace(Sender<Trace>),
 }
@@ -116,6 +119,7 @@ impl Switch {
             fabric,
             commands: receiver,
             woken,
+            offload: None,
             traffic: None,
             markers: None,
             matrix: LinkMatrix::clear(nodes),
@@ -166,6 +170,11 @@ impl Switch {
     pub(crate) fn watch_events(&self, hub: Arc<EventHub>) {
         // The next fault reports a switch that has died.
         let _ = self.order(Order::Watch(hub));
+    }
+
+    /// See [`offload`]. After an error, the switch goes on carrying every link.
+    pub(crate) fn offload_clear_links(&self) -> Result<(), SwitchError> {
+        self.order(Order::Offload)
     }
 
     pub(crate) fn trace_markers(&self) -> Result<(), SwitchError> {
@@ -221,6 +230,7 @@ struct Rim {
     fabric: Fabric,
     commands: Receiver<Command>,
     woken: UnixStream,
+    offload: Option<Offload>,
     traffic: Option<TrafficWatch>,
     markers: Option<PacketMarkers>,
     matrix: LinkMatrix,
@@ -247,6 +257,8 @@ impl Rim {
                 if input < self.wire.inputs().len() {
                     self.forward(input, &mut burst);
                     self.deliver_due();
+                } else {
+                    self.read_tap(&mut burst);
                 }
             }
             let now_ns = self.now_ns();
@@ -261,8 +273,9 @@ impl Rim {
     fn wait(&self) -> Vec<bool> {
         let descriptors =
             std::iter::once(self.woken.as_fd()).chain(self.wire.inputs().iter().map(AsFd::as_fd));
+        let tap = self.offload.as_ref().and_then(Offload::tap);
         let mut polled: Vec<PollFd<'_>> =
-            descriptors.map(|fd| PollFd::new(fd, PollFlags::POLLIN)).collect();
+            descriptors.chain(tap).map(|fd| PollFd::new(fd, PollFlags::POLLIN)).collect();
         let timeout = self.fabric.next_due_ns().map(|at_ns| {
             TimeSpec::nanoseconds(
                 at_ns.saturating_sub(self.now_ns()).try_into().unwrap_or(i64::MAX),
@@ -301,6 +314,7 @@ impl Rim {
                     let _ = state.send(self.interceptor.state(id));
                     Ok(())
                 }
+                Order::Offload => self.begin_offload(burst),
                 Order::TraceMarkers => {
                     self.markers = Some(PacketMarkers::default());
                     self.set(&self.matrix.clone(), burst)
@@ -320,8 +334,15 @@ impl Rim {
         true
     }
 
+    fn begin_offload(&mut self, burst: &mut Burst) -> Result<(), String> {
+        let Some(hub) = self.wire.hub() else { return Ok(()) };
+        let installed = Offload::install(hub, self.fabric.ports(), self.traffic.is_some());
+        self.offload = Some(installed.map_err(|error| error.to_string())?);
+        self.set(&self.matrix.clone(), burst).inspect_err(|_| self.offload = None)
+    }
+
     fn set(&mut self, matrix: &LinkMatrix, burst: &mut Burst) -> Result<(), String> {
-        // Taps carry only links that are not clear, and the interceptor needs its own too.
+        // The kernel may forward clear links, but not those of the interceptor or the markers.
         let mut carried = matrix.clone();
         self.interceptor.links().for_each(|(from, to)| carried.link_mut(from, to).hold = true);
         for from in matrix.endpoints().filter(|_| self.markers.is_some()) {
@@ -329,6 +350,9 @@ impl Rim {
                 .endpoints()
                 .filter(|to| *to != from)
                 .for_each(|to| carried.link_mut(from, to).hold = true);
+        }
+        if let Some(offload) = &mut self.offload {
+            offload.withdraw(&carried).map_err(|error| error.to_string())?;
         }
         if self.wire.prepare(&carried)? {
             for input in 0..self.wire.inputs().len() {
@@ -340,7 +364,25 @@ impl Rim {
         self.wire.adopt();
         // What was under way on healed links goes out before the caller learns of it.
         self.deliver_due();
-        Ok(())
+        let Some(offload) = &mut self.offload else { return Ok(()) };
+        offload.extend(&carried).map_err(|error| error.to_string())
+    }
+
+    fn read_tap(&mut self, burst: &mut Burst) {
+        let Some(tap) = self.offload.as_ref().and_then(Offload::tap) else { return };
+        burst.receive(tap);
+        let (now_ns, ports) = (self.now_ns(), self.fabric.ports());
+        for packet in burst.packets().flatten() {
+            if let Some(link) = packet::source(packet).zip(packet::destination(packet, ports)) {
+                self.observe_traffic(link, now_ns, packet);
+            }
+        }
+    }
+
+    fn observe_traffic(&mut self, link: (usize, usize), now_ns: u64, packet: &[u8]) {
+        let Some(traffic) = &mut self.traffic else { return };
+        let length = packet.len().saturating_sub(packet::payload_start(packet).unwrap_or(0));
+        traffic.observe(link, now_ns, packet::opened_port(packet), length);
     }
 
     /// Takes a burst from one input: then the others, the clock and commands have their turn.
@@ -354,10 +396,8 @@ impl Rim {
                 continue;
             };
             let Some((from, to)) = self.wire.way(input, packet) else { continue };
-            if let Some(traffic) = &mut self.traffic {
-                let start = packet::payload_start(packet).unwrap_or(0);
-                let length = packet.len().saturating_sub(start);
-                traffic.observe((from, to), now_ns, packet::opened_port(packet), length);
+            if !self.offload.as_ref().is_some_and(|it| it.is_tapped(packet)) {
+                self.observe_traffic((from, to), now_ns, packet);
             }
             self.trace(Passage::Entry, (from, to), packet);
             if !self.interceptor.is_idle() && self.intercepts((from, to), now_ns, packet) {

@@ -13,17 +13,25 @@ use std::net::Ipv4Addr;
 /// `struct virtio_net_hdr`, which the kernel puts before every packet of such a socket.
 pub(crate) const VNET_HEADER_BYTES: usize = 10;
 pub(super) const ETHERNET_BYTES: usize = 14;
-const IPV4: [u8; 2] = [0x08, 0x00];
+pub(super) const IPV4: [u8; 2] = [0x08, 0x00];
 pub(super) const TCP: u8 = 6;
-const UDP: u8 = 17;
+pub(super) const UDP: u8 = 17;
+/// Where a frame has the positions of its ends: in the last bytes of their Ethernet addresses.
+pub(super) const DESTINATION_OFFSET: usize = 5;
+pub(super) const SOURCE_OFFSET: usize = 11;
 
 /// The position that an IPv4 packet is addressed to, if it is one of `ports`. Everything else (ARP,
 /// IPv6 chatter, multicast) ends at the switch.
 pub(super) fn destination(packet: &[u8], ports: usize) -> Option<usize> {
     let ethernet = packet.get(VNET_HEADER_BYTES..VNET_HEADER_BYTES + ETHERNET_BYTES)?;
-    let position = usize::from(ethernet[5]);
+    let position = usize::from(ethernet[DESTINATION_OFFSET]);
     let known = position < ports && ethernet[..6] == mac(position) && ethernet[12..14] == IPV4;
     known.then_some(position)
+}
+
+/// The position that a packet claims to come from.
+pub(super) fn source(packet: &[u8]) -> Option<usize> {
+    packet.get(VNET_HEADER_BYTES + SOURCE_OFFSET).copied().map(usize::from)
 }
 
 /// The addresses of an IPv4 packet: from, to.

@@ -8,8 +8,8 @@ const IP_START: usize = VNET_HEADER_BYTES + ETHERNET_BYTES;
 /// Of IPv4 and of TCP, without options.
 const HEADER_BYTES: usize = 20;
 const FIN: u8 = 0x01;
-const SYN: u8 = 0x02;
-const RST: u8 = 0x04;
+pub(super) const SYN: u8 = 0x02;
+pub(super) const RST: u8 = 0x04;
 const PSH: u8 = 0x08;
 const ACK: u8 = 0x10;
 

@@ -37,6 +37,11 @@ pub trait Wire: fmt::Debug + Send {
     /// Links have been set to what was prepared.
     fn adopt(&mut self) {}
 
+    /// The network namespace of its ports, if that belongs to the run.
+    fn hub(&self) -> Option<BorrowedFd<'_>> {
+        None
+    }
+
     /// Endpoints have moved.
     fn learn(&mut self, directory: Directory) -> Result<(), String> {
         let _ = directory;
@@ -46,18 +51,25 @@ pub trait Wire: fmt::Debug + Send {
 
 /// A cable to each endpoint, and no other way between them.
 #[derive(Debug)]
-pub(crate) struct Cables(pub(crate) Vec<OwnedFd>);
+pub(crate) struct Cables {
+    pub(crate) ports: Vec<OwnedFd>,
+    pub(crate) hub: OwnedFd,
+}
 
 impl Wire for Cables {
     fn inputs(&self) -> &[OwnedFd] {
-        &self.0
+        &self.ports
     }
 
     fn way(&self, input: usize, packet: &[u8]) -> Option<(usize, usize)> {
-        Some((input, packet::destination(packet, self.0.len())?))
+        Some((input, packet::destination(packet, self.ports.len())?))
     }
 
     fn output(&self, to: usize) -> BorrowedFd<'_> {
-        self.0[to].as_fd()
+        self.ports[to].as_fd()
+    }
+
+    fn hub(&self) -> Option<BorrowedFd<'_>> {
+        Some(self.hub.as_fd())
     }
 }
