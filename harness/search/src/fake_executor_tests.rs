@@ -10,6 +10,7 @@ use crate::findings::verify::{Answer, Verifier};
 use crate::hunt::Hunt;
 use crate::shrink::{Listener, ShrinkBudget, Shrinker};
 use crate::state::journal::{Journal, Subject};
+use checkers_core::reason::Reason;
 use checkers_core::verdict::{Judgement, Verdict};
 use harness_case::{CaseDraft, TestCase};
 use harness_config::exit::Ending;
@@ -19,8 +20,10 @@ use harness_run::executor::outcome::CaseOutcome;
 use harness_run::verdict::injected::TimedStep;
 use nemesis::scenario::Scenario;
 use nemesis::scenario::step::Target;
+use std::path::Path;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{LazyLock, Mutex};
+use std::sync::{Condvar, LazyLock, Mutex};
+use std::time::Duration;
 
 static LOSS: LazyLock<Observation> = LazyLock::new(|| {
     let flags = "raft --on sim --seed 1 --nodes 1 --rate 50 --scenario".split(' ');
@@ -54,12 +57,7 @@ fn observation(case: &TestCase, fails: bool) -> Observation {
     observed
 }
 
-#[test]
-fn rows_share_the_cpu_time_across_a_resume_and_a_finding_names_its_row() {
-    let directory = tempfile::tempdir().unwrap();
-    let path = directory.path();
-    let draft = CaseDraft::parse("raft --on local --faults none".split(' ')).unwrap();
-    let base = draft.clone().resolve().unwrap();
+fn new_journal() -> Journal {
     let subject = Subject {
         system: "raft".to_owned(),
         flags: Vec::new(),
@@ -67,34 +65,88 @@ fn rows_share_the_cpu_time_across_a_resume_and_a_finding_names_its_row() {
         shard: "1/1".parse().unwrap(),
         build: None,
     };
-    Journal::new(subject, 1).write(path).unwrap();
+    Journal::new(subject, 1)
+}
+
+/// Runs a hunt of Raft on so many threads.
+fn hunt(
+    (journal, path): (Journal, &Path),
+    threads: usize,
+    cases_max: u64,
+    execute: &(dyn Fn(&TestCase) -> Observation + Sync),
+) -> Journal {
+    let draft = CaseDraft::parse("raft --on local --faults none".split(' ')).unwrap();
+    let base = draft.clone().resolve().unwrap();
+    let execute = |case: &TestCase| {
+        let mut observed = execute(case);
+        let supported = nemesis::registry::all().iter().filter(|it| case.why_never(it).is_none());
+        observed.events.supported_faults = supported.map(|it| it.name.to_owned()).collect();
+        observed
+    };
+    let mut runner = Runner::new(path.to_owned(), &base.environment, Some(threads), &|| false);
+    runner.fake_executor = Some(&execute);
+    let hunt = Hunt {
+        strategy: &*crate::strategies::create(None, &draft, &base, &PartialSpec::default())
+            .unwrap(),
+        runner: &runner,
+        cases_max,
+        stops_on_violation: true,
+        known_cases: &[],
+        store: None,
+        corpus: None,
+    };
+    let (journal, failure) = hunt.run(journal, Progress::new(terminal::Progress::None), &|_| ());
+    assert!(failure.is_none(), "{failure:?}");
+    journal
+}
+
+#[test]
+fn the_search_goes_on_while_two_outages_await_their_confirmation() {
+    let directory = tempfile::tempdir().unwrap();
+    // The number of cases, and whether a confirmation has begun.
+    let (state, changed) = (Mutex::new((0, false)), Condvar::new());
+    let wait_until = |condition: fn(&(u32, bool)) -> bool| {
+        changed.notify_all();
+        let patience = Duration::from_mins(2);
+        let waited =
+            changed.wait_timeout_while(state.lock().unwrap(), patience, |it| !condition(it));
+        assert!(!waited.unwrap().1.timed_out());
+    };
+    let execute = |case: &TestCase| {
+        let (mut observed, mut state) = (observation(case, false), state.lock().unwrap());
+        let is_confirmation = case.checks().recover_within.is_some();
+        *state = (state.0 + u32::from(!is_confirmation), state.1 || is_confirmation);
+        let number = state.0;
+        drop(state);
+        wait_until(match number {
+            _ if is_confirmation => |it| it.0 >= 150,
+            100 => |it| it.1,
+            _ => |_| true,
+        });
+        if !is_confirmation && [10, 100].contains(&number) {
+            let verdict = Verdict::Unknown { why: "it is down".to_owned() };
+            let down = Judgement { verdict, ..LOSS.judgements[0].clone() };
+            observed.judgements = vec![down.with_reason(Reason::NotRecovered)];
+        }
+        observed
+    };
+    let journal = hunt((new_journal(), directory.path()), 2, 150, &execute);
+    assert_eq!((journal.unrecovered, journal.ending()), (2, Ending::Unknown));
+    assert_eq!(journal.tally.cases - journal.calibration_cases, 150);
+}
+
+#[test]
+fn rows_share_the_cpu_time_across_a_resume_and_a_finding_names_its_row() {
+    let directory = tempfile::tempdir().unwrap();
+    let path = directory.path();
+    new_journal().write(path).unwrap();
     let resume = |cases_max, fails| {
         let execute = |case: &TestCase| {
             let mut observed = observation(case, fails);
-            let supported =
-                nemesis::registry::all().iter().filter(|it| case.why_never(it).is_none());
-            observed.events.supported_faults = supported.map(|it| it.name.to_owned()).collect();
             observed.cost_us = if case.spec.scenario.is_some() { 1000 } else { 5000 };
             observed
         };
-        let mut runner = Runner::new(path.to_owned(), &base.environment, Some(1), &|| false);
-        runner.fake_executor = Some(&execute);
-        let hunt = Hunt {
-            strategy: &*crate::strategies::create(None, &draft, &base, &PartialSpec::default())
-                .unwrap(),
-            runner: &runner,
-            cases_max,
-            stops_on_violation: true,
-            known_cases: &[],
-            store: None,
-            corpus: None,
-        };
-        let (journal, failure) = hunt.run(
-            Journal::read(path).unwrap(),
-            Progress::new(terminal::Progress::None),
-            &|_| (),
-        );
-        assert!(failure.is_none(), "{failure:?}");
+        let journal = hunt((Journal::read(path).unwrap(), path), 1, cases_max, &execute);
         journal.write(path).unwrap();
         journal
     };

@@ -4,23 +4,26 @@
 use super::scheduler::Scheduler;
 use super::workers::Workers;
 use harness_run::executor::Cost;
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::{Condvar, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
 /// Clusters mostly wait, so a core carries several.
 const RUNS_PER_CORE_MAX: usize = 12;
 
-/// The share of CPU time up to which runs are admitted.
-const BUSY_MAX: f64 = 0.7;
+/// The share of CPU time up to which runs are added.
+const BUSY_MAX: f64 = 0.88;
 
 const FREE_MEMORY_KIB_MIN: u64 = 1 << 20;
 
-/// The load is sampled this often, and at most one run is admitted for each sample.
-const SAMPLE_EVERY: Duration = Duration::from_millis(400);
+const SAMPLE_EVERY: Duration = Duration::from_millis(200);
+
+/// How often a waiting thread looks at the load and at its reason to stop.
+const POLL: Duration = Duration::from_millis(100);
 
 #[derive(Debug)]
 pub struct Capacity {
     state: Mutex<State>,
+    slot_freed: Condvar,
     pub(crate) workers: Workers,
 }
 
@@ -42,6 +45,8 @@ struct State {
     ticks: (u64, u64),
     /// The share of CPU time in use, once it is known.
     busy: Option<f64>,
+    /// How many runs may go on until the next sample.
+    allowed: usize,
 }
 
 /// What a run is for.
@@ -82,8 +87,9 @@ impl Capacity {
             sampled: Instant::now(),
             ticks: cpu_ticks().unwrap_or_default(),
             busy: None,
+            allowed: 0,
         });
-        Self { state, workers: Workers::default() }
+        Self { state, slot_freed: Condvar::new(), workers: Workers::default() }
     }
 
     fn state(&self) -> MutexGuard<'_, State> {
@@ -127,10 +133,11 @@ impl Capacity {
             if stop() {
                 break None;
             }
-            if self.state().admit(purpose) {
+            let mut state = self.state();
+            if state.admit(purpose) {
                 break Some(Slot(self));
             }
-            std::thread::sleep(Duration::from_millis(10));
+            drop(self.slot_freed.wait_timeout(state, POLL));
         };
         self.state().waiting[purpose as usize] -= 1;
         slot
@@ -158,7 +165,7 @@ impl State {
 
     fn has_room(&mut self, running: usize) -> bool {
         if self.sampled.elapsed() < SAMPLE_EVERY {
-            return false;
+            return running < self.allowed;
         }
         let cores = cores();
         let Some(ticks) = cpu_ticks() else { return running < cores };
@@ -166,22 +173,31 @@ impl State {
             (ticks.0.saturating_sub(self.ticks.0), ticks.1.saturating_sub(self.ticks.1));
         let sample = 1.0 - idle as f64 / total.max(1) as f64;
         // Smoothed, since the clusters that pause now will be busy again.
-        let busy = self.busy.map_or(sample, |busy| busy + (sample - busy) / 3.0);
+        let busy = self.busy.map_or(sample, |busy| busy + (sample - busy) / 4.0);
         self.busy = Some(busy);
         (self.sampled, self.ticks) = (Instant::now(), ticks);
-        // Clusters that are still starting or electing use little CPU time now, and much later.
         let Cost { wall_ms, own_cpu_ms, children_cpu_ms, .. } = self.cost;
         let cores_per_run = (own_cpu_ms + children_cpu_ms) as f64 / wall_ms.max(1) as f64;
-        running < RUNS_PER_CORE_MAX * cores
-            && running as f64 * cores_per_run < BUSY_MAX * cores as f64
-            && busy.max(sample) < BUSY_MAX
-            && free_memory_kib().is_none_or(|free| free > FREE_MEMORY_KIB_MIN)
+        self.allowed = match free_memory_kib() {
+            Some(..=FREE_MEMORY_KIB_MIN) => 0,
+            _ => allowed_runs(running, busy.max(sample), cores_per_run, cores),
+        };
+        running < self.allowed
     }
+}
+
+/// One more run than now, if the machine has time for it. Memory is used only some time after a
+/// start, so even an idle machine gets no more at once.
+fn allowed_runs(running: usize, busy: f64, cores_per_run: f64, cores: usize) -> usize {
+    // Clusters that are still starting or electing use little CPU time now, and much later.
+    let affordable = (BUSY_MAX * cores as f64 / cores_per_run).ceil() as usize;
+    if busy < BUSY_MAX { (running + 1).min(affordable).min(RUNS_PER_CORE_MAX * cores) } else { 0 }
 }
 
 impl Drop for Slot<'_> {
     fn drop(&mut self) {
         self.0.state().running -= 1;
+        self.0.slot_freed.notify_all();
     }
 }
 
@@ -199,7 +215,16 @@ fn free_memory_kib() -> Option<u64> {
 
 #[cfg(test)]
 mod tests {
-    use super::{Capacity, Cost, Purpose};
+    use super::{Capacity, Cost, Purpose, allowed_runs};
+
+    #[test]
+    fn runs_are_added_by_the_spare_time_and_their_cost() {
+        assert_eq!(allowed_runs(4, 0.2, 0.1, 2), 5);
+        assert_eq!(allowed_runs(4, 0.95, 0.1, 2), 0, "a busy machine gets no replacement");
+        assert_eq!(allowed_runs(2, 0.1, 0.9, 2), 2, "costly clusters only pause");
+        assert_eq!(allowed_runs(1, 0.1, 0.0, 64), 2, "the cost is not known yet");
+        assert_eq!(allowed_runs(24, 0.1, 0.01, 2), 24);
+    }
 
     #[test]
     fn minimization_gets_three_quarters_of_the_time_however_long_its_runs_are() {

@@ -19,13 +19,13 @@ pub(crate) enum Confirmation {
     NotReproduced,
 }
 
-/// Repeats the faults that the case has injected, and the case as it was drawn, in turn. Only
-/// while that `decides_verdict` does it go on after the deadline.
+/// Repeats the faults that the case has injected, and the case as it was drawn, in turn. The
+/// caller has a slot.
 pub(crate) fn confirm(
     runner: &Runner<'_>,
     suspect: &Observation,
     is_new: &dyn Fn(&Symptom) -> bool,
-    decides_verdict: &dyn Fn() -> bool,
+    stop: &dyn Fn() -> bool,
 ) -> Confirmation {
     let deadline = checks::CheckSetting::RecoverWithin(CONFIRMED_AFTER);
     let mut recipe = suspect.recipe();
@@ -38,9 +38,8 @@ pub(crate) fn confirm(
         0 => recipe.spec().ok(),
         _ => drawn.clone().resolve().ok(),
     });
-    let stop = || runner.is_aborted() || runner.is_stopped() && !decides_verdict();
     for spec in specs.take_while(|_| !stop()) {
-        let Ok(observed) = runner.repeat_until(&spec, &stop) else { continue };
+        let Ok(observed) = runner.repeat_until(&spec, stop) else { continue };
         // Another symptom, such as a known crash, says nothing about the outage.
         if observed.violations.iter().any(|it| it.symptom.is_outage() || is_new(&it.symptom)) {
             return Confirmation::Violation(Box::new(observed));

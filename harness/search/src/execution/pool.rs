@@ -26,7 +26,8 @@ pub struct Pool<'a, T> {
 
 impl<T: Send> Pool<'_, T> {
     /// `work` gets a job's number and a function that says whether the job has become obsolete. It
-    /// returns nothing only if it was stopped. Ordered results behind such a job are returned.
+    /// returns nothing if it was stopped, or has handed its result on. Ordered results behind such
+    /// a job are returned.
     pub fn run(
         &self,
         work: impl Fn(u64, &dyn Fn() -> bool) -> Option<T> + Sync,

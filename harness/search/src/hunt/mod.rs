@@ -6,6 +6,7 @@
 mod calibration;
 mod findings;
 mod marking;
+mod outages;
 mod recheck;
 
 use super::strategies::explore::Exploration;
@@ -14,9 +15,8 @@ use super::strategies::{Proposal, Strategy};
 use crate::analysis::observation::Observation;
 use crate::analysis::ordinary_lines::OrdinaryLines;
 use crate::analysis::suspicious;
-use crate::analysis::symptom::{CRASHES, Cause, Symptom, includes_all};
+use crate::analysis::symptom::CRASHES;
 use crate::execution::capacity::Purpose;
-use crate::execution::confirm::{Confirmation, confirm};
 use crate::execution::pool::Pool;
 use crate::execution::runner::{AttemptError, Phase, RUNS, Runner};
 use crate::findings::finding::{Finding, PANIC};
@@ -278,16 +278,19 @@ impl Search<'_> {
             },
             is_stopped: &|| self.runner.is_stopped(),
         };
-        let uncounted = pool.run(
-            |position, stop| {
-                let mut observed =
-                    self.try_case(position, stop).map_err(|it| self.fail(it)).ok()??;
-                Some((self.examine(&mut observed), observed))
-            },
-            |position, (findings, mut observed)| {
-                self.record(Some(position), findings, &mut observed);
-            },
-        );
+        let uncounted = self.with_outage_queue(|queue| {
+            pool.run(
+                |position, stop| {
+                    let observed =
+                        self.try_case(position, stop).map_err(|it| self.fail(it)).ok()??;
+                    let mut observed = self.follow_up_or_queue(position, observed, queue)?;
+                    Some((self.examine(&mut observed), observed))
+                },
+                |position, (findings, mut observed)| {
+                    self.record(Some(position), findings, &mut observed);
+                },
+            )
+        });
         for (position, (findings, _)) in uncounted {
             self.add_findings(&mut self.journal(), position, findings);
         }
@@ -343,7 +346,7 @@ impl Search<'_> {
                 if needs_faults {
                     observed.require_faults();
                 }
-                self.follow_up(observed)
+                observed
             }
             Err(AttemptError::Interrupted) => return Ok(None),
             Err(AttemptError::Broken(failure)) => return Err(failure),
@@ -368,50 +371,6 @@ impl Search<'_> {
         };
         observed.row = row;
         Ok(Some(observed))
-    }
-
-    /// Decides what it means if the system did not recover. A failing repetition replaces the case.
-    fn follow_up(&self, mut observed: Observation) -> Observation {
-        if observed.has_stayed_down() && self.runner.has_shared_nodes() {
-            let why = "the service has not recovered from its faults, so it gets no more";
-            self.runner.halt(Ending::Unknown, why.to_owned());
-        }
-        // An exploration confirms an outage in a later round.
-        if self.is_in_memory || observed.attempt.is_some() || !observed.has_unexplained_outage() {
-            return observed;
-        }
-        let known = self.journal().known.clone();
-        let faults = Vec::from_iter(observed.steps.iter().map(Cause::of));
-        let entries = known.iter().map(|it| &it.entry).filter(|it| !it.has_expired());
-        let mut outages = entries.filter(|it| it.symptom().is_outage());
-        let may_be_known = outages.any(|it| it.any_fault || includes_all(&faults, &it.causes()));
-        let is_new = |symptom: &Symptom| known.iter().all(|it| !it.entry.has_symptom(symptom));
-        let is_found = self.journal().new_findings().any(|it| it.symptom.is_outage());
-        // A new crash is the likeliest cause, and has to be fixed or accepted first.
-        let has_new_crash = observed.symptoms().iter().any(|it| it.check == CRASHES && is_new(it));
-        let decides_verdict = || self.journal().new_findings().next().is_none();
-        if !self.runner.has_shared_nodes() && !is_found && !has_new_crash {
-            self.announce(
-                "the system did not recover in one case; repeating it with a longer wait".into(),
-            );
-            match confirm(self.runner, &observed, &is_new, &decides_verdict) {
-                Confirmation::Violation(repetition) => {
-                    let findings = self.examine(&mut observed);
-                    self.add_findings(&mut self.journal(), 0, findings);
-                    return *repetition;
-                }
-                Confirmation::SlowRecovery => {
-                    let text = "the system recovers very slowly; give its deadline with \
-                                --check recover-within=DURATION";
-                    self.journal().add_warning(Reason::SlowRecovery, text);
-                    return observed;
-                }
-                Confirmation::NotReproduced if may_be_known => return observed,
-                Confirmation::NotReproduced => {}
-            }
-        }
-        self.journal().unrecovered += 1;
-        observed
     }
 
     /// Counts a case, and keeps it if it is a new finding.
