@@ -87,6 +87,8 @@ impl TestCase {
     ) -> Option<String> {
         Some(if self.is_exec() && scenario.has_end() {
             "`end` is not supported here: the run ends with its command".to_owned()
+        } else if self.is_exec() && scenario.awaits_recovery() {
+            "`wait for recovery` needs a workload, because it watches its operations".to_owned()
         } else if let Some(why) = scenario
             .audits()
             .find_map(|(step, audit)| Some(format!("`{step}` needs {}", self.lacks_for(audit)?)))

@@ -19,6 +19,13 @@ impl<E: Environment> Engine<E> {
         self.scenarios.iter().any(|progress| !progress.audit.is_empty())
     }
 
+    /// Whether a step waits for [`Self::report_service`].
+    #[doc(hidden)]
+    pub fn awaits_service(&self) -> bool {
+        let mut steps = self.scenarios.iter().filter_map(Progress::step);
+        self.is_auditing() || steps.any(|it| matches!(it.kind, StepKind::AwaitRecovery { .. }))
+    }
+
     /// Whether the clients have to stay idle.
     #[doc(hidden)]
     pub fn is_quiet(&self) -> bool {

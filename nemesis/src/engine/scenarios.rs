@@ -106,7 +106,9 @@ impl Progress {
     /// See [`Engine::idle_until`].
     pub(super) fn idle_until_ms(&self) -> u64 {
         let step_ms = match self.step().map(|step| &step.kind) {
-            Some(StepKind::Wait { ms }) => self.since_ms.saturating_add(*ms),
+            Some(StepKind::Wait { ms } | StepKind::AwaitRecovery { within_ms: ms, .. }) => {
+                self.since_ms.saturating_add(*ms)
+            }
             Some(StepKind::At { ms }) => *ms,
             _ => u64::MAX,
         };
@@ -140,6 +142,7 @@ impl<E: Environment> Engine<E> {
             let due_ms = match steps.next() {
                 Some(StepKind::Wait { ms }) => progress.since_ms + ms,
                 Some(StepKind::At { ms }) => *ms,
+                Some(StepKind::AwaitRecovery { .. }) => return true,
                 // Events come with load, and a hold is meant to let requests overtake it.
                 _ => return progress.waiting.is_some() || !progress.audit.is_empty(),
             };
@@ -192,6 +195,7 @@ impl Progress {
                     | StepKind::Assert { .. }
                     | StepKind::Audit { .. }
                     | StepKind::AwaitLeader { is_optional: false, .. }
+                    | StepKind::AwaitRecovery { is_optional: false, .. }
                     | StepKind::AtEvent(EventStep { is_optional: false, .. })
             )
         };
@@ -363,6 +367,12 @@ impl Progress {
                     _ => Ok(false),
                 }
             }
+            StepKind::AwaitRecovery { within_ms, is_optional } => match self.service {
+                Some(report) if report.served_ms > self.since_ms => Ok(true),
+                _ if waited_ms < *within_ms => Ok(false),
+                _ if *is_optional => Ok(true),
+                _ => Err(format!("not served within {} s", *within_ms as f64 / 1000.0)),
+            },
             StepKind::Heal => {
                 for id in &self.injected {
                     cluster.end_fault(*id);

@@ -186,6 +186,12 @@ impl Scenario {
         })
     }
 
+    /// Whether a step waits for the clients' operations to succeed.
+    #[doc(hidden)]
+    pub fn awaits_recovery(&self) -> bool {
+        self.steps.iter().any(|step| matches!(step.kind, StepKind::AwaitRecovery { .. }))
+    }
+
     /// Whether a step waits for an event.
     pub fn has_events(&self) -> bool {
         self.steps.iter().any(|step| matches!(step.kind, StepKind::AtEvent(_)))

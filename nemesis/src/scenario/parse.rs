@@ -238,15 +238,24 @@ impl<'a> Words<'a> {
         if self.peek().starts_with(|c: char| c.is_ascii_digit()) {
             return Ok(StepKind::Wait { ms: self.duration_ms()? });
         }
+        if self.take(&["recovery"]) {
+            let within_ms = self.wait_limit_ms()?;
+            return Ok(StepKind::AwaitRecovery { within_ms, is_optional: self.or_skip()? });
+        }
         self.take(&["a", "the"]);
         let is_new = self.take(&["new"]);
         if !(self.take(&["leader"]) || is_new && self.take(&["one"])) {
-            return Err(
-                self.error(self.peek(), "expected a duration, `a leader` or `a new leader`")
-            );
+            return Err(self.error(
+                self.peek(),
+                "expected a duration, `recovery`, `a leader` or `a new leader`",
+            ));
         }
-        let within_ms = if self.take(&["within"]) { self.duration_ms()? } else { LEADER_WITHIN_MS };
+        let within_ms = self.wait_limit_ms()?;
         Ok(StepKind::AwaitLeader { is_new, within_ms, is_optional: self.or_skip()? })
+    }
+
+    fn wait_limit_ms(&mut self) -> Parsed<u64> {
+        if self.take(&["within"]) { self.duration_ms() } else { Ok(LEADER_WITHIN_MS) }
     }
 
     fn or_skip(&mut self) -> Parsed<bool> {

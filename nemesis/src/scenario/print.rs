@@ -31,6 +31,11 @@ impl StepKind {
                 seconds(*within_ms),
                 text_if(*is_optional, " or skip")
             ),
+            Self::AwaitRecovery { within_ms, is_optional } => format!(
+                "wait for recovery within {}{}",
+                seconds(*within_ms),
+                text_if(*is_optional, " or skip")
+            ),
             Self::Heal => "heal".to_owned(),
             Self::HealOnly(FaultSelector::Number(id)) => format!("heal fault {id}"),
             Self::HealOnly(FaultSelector::Nodes(nodes)) => {

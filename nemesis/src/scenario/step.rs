@@ -32,6 +32,11 @@ pub enum StepKind {
         within_ms: u64,
         is_optional: bool,
     },
+    /// Waits until a new read and a new write have succeeded.
+    AwaitRecovery {
+        within_ms: u64,
+        is_optional: bool,
+    },
     Heal,
     HealOnly(FaultSelector),
     /// Ends the main phase before `--time` does.

@@ -66,6 +66,7 @@ struct Signals {
     needs_more_time: AtomicBool,
     is_in_outage: AtomicBool,
     is_auditing: AtomicBool,
+    awaits_service: AtomicBool,
     is_behind_schedule: AtomicBool,
     is_quiet: AtomicBool,
     service: Mutex<Option<ServiceReport>>,
@@ -133,15 +134,16 @@ impl NemesisThread {
         let is_set = |signal: &AtomicBool| signal.load(Ordering::Relaxed) && !self.is_ended();
         match overtime {
             Overtime::UnfinishedStep => {
-                self.is_auditing() || is_set(&self.signals.is_behind_schedule)
+                self.signals.is_auditing.load(Ordering::Relaxed)
+                    || is_set(&self.signals.is_behind_schedule)
             }
             Overtime::UntriedFaults => is_set(&self.signals.needs_more_time),
         }
     }
 
-    /// See [`Engine::is_auditing`].
-    pub(super) fn is_auditing(&self) -> bool {
-        self.signals.is_auditing.load(Ordering::Relaxed)
+    /// See [`Engine::awaits_service`].
+    pub(super) fn awaits_service(&self) -> bool {
+        self.signals.awaits_service.load(Ordering::Relaxed)
     }
 
     /// See [`Engine::is_quiet`].
@@ -150,7 +152,11 @@ impl NemesisThread {
     }
 
     pub(super) fn report_service(&self, report: ServiceReport) {
-        *self.signals.service.lock().unwrap_or_else(PoisonError::into_inner) = Some(report);
+        let previous =
+            self.signals.service.lock().unwrap_or_else(PoisonError::into_inner).replace(report);
+        if previous.is_none_or(|it| it.served_ms != report.served_ms) {
+            self.thread.thread().unpark();
+        }
     }
 
     /// The main phase begins now.
@@ -326,6 +332,7 @@ fn follow<E: Environment>(
         let is_behind = engine.makes_up_for_boots() || engine.has_unfinished_upgrade();
         signals.is_behind_schedule.store(is_behind, Ordering::Relaxed);
         signals.is_auditing.store(engine.is_auditing(), Ordering::Relaxed);
+        signals.awaits_service.store(engine.awaits_service(), Ordering::Relaxed);
         signals.is_quiet.store(engine.is_quiet(), Ordering::Relaxed);
         signals.is_ended.store(engine.is_ended(), Ordering::Relaxed);
         if let (Some(interrupts), Some(why)) = (interrupts, engine.breach()) {

@@ -164,7 +164,7 @@ impl<C: Client> PhaseDriver for RealDriver<'_, C> {
         let Self { case, nemesis, clock, main_ns, .. } = *self;
         let observe = |recorder: &Recorder, now_ns| {
             nemesis.set_outage(self.outages.observe(recorder.counts(), now_ns));
-            if nemesis.is_auditing() {
+            if nemesis.awaits_service() {
                 nemesis.report_service(self.service.report(recorder.history(), main_ns));
             }
             self.progress.tick(now_ns, Some(case.spec.time), recorder.counts());

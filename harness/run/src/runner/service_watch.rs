@@ -1,4 +1,4 @@
-//! Tells the audit steps of a scenario when the clients were last served. Pure.
+//! Tells the steps of a scenario when the clients were last served. Pure.
 
 use checkers::recovery::Expectation;
 use checkers_core::history::{EventType, History, Process};

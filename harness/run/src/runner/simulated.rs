@@ -537,7 +537,7 @@ impl Stage<'_> {
         if now_ns >= self.main_ns {
             self.branches.take_due(main_ns / MS, &mut self.engine);
         }
-        if self.engine.is_auditing() {
+        if self.engine.awaits_service() {
             self.engine.report_service(self.service.report(self.recorder.history(), self.main_ns));
         }
         for mut happened in self.engine.poll(Duration::from_nanos(main_ns)) {

@@ -2,11 +2,12 @@
 
 use super::{assert_none, check_exports, faults_of_programs, pairs_of, seeds};
 use crate::events::crash_store;
-use crate::support::machine::require_python_servers;
-use crate::support::tribunal;
+use crate::support::machine::{require_namespaces, require_python_servers};
+use crate::support::{tribunal, tribunal_with_variables};
 use crate::your_system::SERVERS;
 use std::fs;
 use tempfile::TempDir;
+use test_support::prerequisite::{Prerequisite, require_command};
 
 /// In virtual time, deadlines and quiet periods take no time.
 const ON: &str = if cfg!(target_arch = "x86_64") { "--on=sim" } else { "--on=local" };
@@ -169,6 +170,45 @@ fn every_other_fault_takes_effect_and_leaves_a_correct_program_valid() {
         let steps = format!("wait 4s; {} on {node}; wait 3s; heal; wait 4s", fault.name);
         expect(&store, &steps, (0, "1 requested, 1 observed, 1 healed"));
     }
+}
+
+#[test]
+fn faults_events_and_verdicts_are_the_same_with_and_without_kernel_forwarding() {
+    if !(require_command(Prerequisite::Etcd, &["etcd", "--version"]) && require_namespaces()) {
+        return;
+    }
+    let store = tempfile::tempdir().unwrap();
+    let system = include_str!("../../../../suites/etcd/kv.toml");
+    fs::write(store.path().join("tribunal.toml"), system).unwrap();
+    let faults = "wait 1s; after transfer: pause for 100ms; heal; lost-replies on all; wait 3s; \
+        heal; isolate n3; wait 1s; heal; wait for recovery; wait 3s; end";
+    let stale = "wait 1s; isolate the leader; wait for a new leader; wait 2s; heal; ".repeat(2);
+    for (flags, steps, code, text) in [
+        (
+            "--value-size 65536 --rate 20 --ask fixed --op-timeout 5s",
+            faults,
+            0,
+            "3 requested, 3 observed",
+        ),
+        ("raft --nodes 3 --bug stale-read --ask fixed --keys 1", &(stale + "end"), 1, "INVALID"),
+    ] {
+        let line = format!("run {flags} --on local --time 3m --verbose");
+        let words = Vec::from_iter(line.split(' ').chain(["--scenario", steps]));
+        for forwarding in ["0", "1"] {
+            let variables = [("TRIBUNAL_KERNEL_FORWARDING", forwarding)];
+            let said = tribunal_with_variables(store.path(), &words, &variables);
+            assert!(said.0 == code && said.1.contains(text), "{forwarding}: {}", said.1);
+        }
+    }
+}
+
+#[test]
+fn a_wait_for_recovery_ends_only_when_the_clients_are_served() {
+    let Some(store) = describe(REGISTERS, "none") else { return };
+    let steps = |limit| format!("wait 4s; pause all for 2s; wait for recovery {limit}; wait 4s");
+    expect(&store, &steps(""), (0, "1 observed"));
+    expect(&store, &steps("within 1s"), (2, "not served within 1 s"));
+    expect(&store, &steps("within 1s or skip"), (0, "1 observed"));
 }
 
 #[test]

@@ -22,7 +22,16 @@ pub(crate) fn words(line: &str) -> Vec<&str> {
 
 /// Runs the program in a folder: its exit code, and what it printed.
 pub(crate) fn tribunal(folder: &Path, arguments: &[&str]) -> (i32, String) {
+    tribunal_with_variables(folder, arguments, &[])
+}
+
+pub(crate) fn tribunal_with_variables(
+    folder: &Path,
+    arguments: &[&str],
+    variables: &[(&str, &str)],
+) -> (i32, String) {
     let mut command = Command::new(env!("CARGO_BIN_EXE_tribunal"));
+    command.envs(variables.iter().copied());
     command.args(arguments).current_dir(folder).stdin(Stdio::null());
     // `heal` must not find the runs of other tests, or those of the developer.
     command.env("XDG_STATE_HOME", folder.join("state"));

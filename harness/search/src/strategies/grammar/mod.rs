@@ -278,9 +278,13 @@ impl Grammar {
         }
         if row.form != Form::Plan {
             // Any fault may restart a node, and any event may come as late as it can.
-            let events = writer.steps.iter().filter_map(StepKind::event_step);
-            let waits_ms: u64 =
-                events.map(|it| if it.is_in_background { it.hold_ms } else { it.within_ms }).sum();
+            let longest_wait_ms = |step: &StepKind| match step {
+                StepKind::AtEvent(it) if it.is_in_background => it.hold_ms,
+                StepKind::AtEvent(it) => it.within_ms,
+                StepKind::AwaitRecovery { within_ms, .. } => *within_ms,
+                _ => 0,
+            };
+            let waits_ms: u64 = writer.steps.iter().map(longest_wait_ms).sum();
             let faults = (writer.choices.len() + assignment.points.len()) as u64;
             let expected_ms = writer.now_ms + waits_ms + faults * profile.startup_ms;
             self.set_steps(&mut draft.spec, &writer.steps, &writer.roster, expected_ms);

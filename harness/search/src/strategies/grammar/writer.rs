@@ -400,12 +400,22 @@ impl<'a> Writer<'a> {
         let must_catch_up = self.admission.heal();
         // A case is inconclusive unless the cluster serves for longer than its elections take.
         let slow_election_ms = self.profile.failover_ms.saturating_sub(EXCUSED_RECOVERY_MS);
-        if rests || must_catch_up {
-            self.rest_ms = self.await_leader(false, 10 * self.failover_ms)
-                + slow_election_ms
-                + self.picker.stream.spread(80, 80 + self.failover_ms)
-                + if must_catch_up { self.failover_ms } else { 0 };
+        if !rests && !must_catch_up {
+            return;
         }
+        let election_ms = self.await_leader(false, 10 * self.failover_ms);
+        let longest_ms = 80 + self.failover_ms;
+        // Clients cannot tell whether a replica has caught up, and shared nodes are not hurried.
+        self.rest_ms = slow_election_ms
+            + if must_catch_up || self.profile.is_exclusive {
+                let catch_up_ms = if must_catch_up { self.failover_ms } else { 0 };
+                election_ms + self.picker.stream.spread(80, longest_ms) + catch_up_ms
+            } else {
+                let within_ms = election_ms + longest_ms;
+                self.steps.push(StepKind::AwaitRecovery { within_ms, is_optional: true });
+                self.now_ms += within_ms / 4;
+                self.picker.stream.spread(10, longest_ms / 2)
+            };
     }
 
     pub(super) fn audit(&mut self, audit: Audit) -> Option<()> {
