@@ -34,6 +34,9 @@ const UNCACHED_ONE_IN: u64 = 8;
 /// A case that has been down for so long without a fault is finished even if the time is up.
 const STALLED_AFTER: Duration = Duration::from_secs(1);
 
+/// After so long, a case that the user interrupts is repeated when the hunt is resumed.
+const REPEATED_AFTER: Duration = Duration::from_secs(5);
+
 /// The part of a hunt that a run belongs to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
@@ -228,7 +231,7 @@ impl<'a> Runner<'a> {
         let is_late = || {
             self.is_stopped()
                 && !is_recovering()
-                && !is_spared.get_or_init(|| is_stalled(case, &store))
+                && !is_spared.get_or_init(|| is_stalled(case, &store, STALLED_AFTER))
         };
         self.run_in(case, phase, store.clone(), &|| self.is_aborted() || stop() || is_late())
     }
@@ -310,6 +313,10 @@ impl<'a> Runner<'a> {
                     format!("{why}\nsee {}", harness_config::terminal::shell::path(&store)),
                 );
             }
+            Err(AttemptError::Interrupted)
+                if phase == Phase::Search
+                    && (self.cancelled)()
+                    && stalled_case(&store).is_some() => {}
             Err(_) => drop(std::fs::remove_dir_all(&store)),
             Ok(_) => {}
         }
@@ -355,12 +362,19 @@ fn message(last_lines: &[String]) -> String {
     last_lines[start..].join("\n").trim_start_matches("tribunal: ").to_owned()
 }
 
+/// The case of an interrupted run whose system might never have recovered.
+pub(crate) fn stalled_case(store: &Path) -> Option<TestCase> {
+    let (record, spec) = RunDir::all(store).pop()?.record_and_case().ok()?;
+    let case = TestCase::of_stored(&record, spec).ok()?;
+    is_stalled(&case, store, REPEATED_AFTER).then_some(case)
+}
+
 /// Whether the run that is under way in this store is in an outage that no fault explains.
-fn is_stalled(case: &TestCase, store: &Path) -> bool {
+fn is_stalled(case: &TestCase, store: &Path, length: Duration) -> bool {
     let outages = || {
         let file = RunDir::all(store).pop()?.history().ok()?;
         let history = history_file::load(&file, ReadAs::default()).ok()?.reading.history;
         Some(harness_run::verdict::recovery::expectation(case, &history)?.outages(&history))
     };
-    outages().iter().flatten().any(|outage| outage.fault_free_time() >= STALLED_AFTER)
+    outages().iter().flatten().any(|outage| outage.fault_free_time() >= length)
 }

@@ -18,7 +18,7 @@ use crate::analysis::suspicious;
 use crate::analysis::symptom::CRASHES;
 use crate::execution::capacity::Purpose;
 use crate::execution::pool::Pool;
-use crate::execution::runner::{AttemptError, Phase, RUNS, Runner};
+use crate::execution::runner::{AttemptError, Phase, RUNS, Runner, stalled_case};
 use crate::findings::finding::{Finding, PANIC};
 use crate::space::coverage::add_counts;
 use crate::state::corpus_directory::CorpusDirectory;
@@ -230,6 +230,9 @@ impl Search<'_> {
                     self.record(None, self.examine(&mut observed), &mut observed);
                 }
                 _ if is_needed => {}
+                _ if is_case && let Some(case) = stalled_case(&store) => {
+                    self.repeat_interrupted(&case, &store);
+                }
                 _ => drop(std::fs::remove_dir_all(store)),
             }
         }

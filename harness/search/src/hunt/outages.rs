@@ -6,8 +6,11 @@ use crate::analysis::observation::Observation;
 use crate::analysis::symptom::{CRASHES, Cause, Symptom, includes_all};
 use crate::execution::capacity::Purpose;
 use crate::execution::confirm::{Confirmation, confirm};
+use crate::execution::runner::AttemptError;
 use checkers_core::reason::Reason;
+use harness_case::TestCase;
 use harness_config::exit::Ending;
+use std::path::Path;
 use std::sync::mpsc::{SyncSender, TrySendError, sync_channel};
 
 /// The queue is finished even after the deadline, so a further case is confirmed in its own slot.
@@ -46,6 +49,20 @@ impl Search<'_> {
         let (TrySendError::Full((_, observed)) | TrySendError::Disconnected((_, observed))) =
             queue.try_send((position, observed)).err()?;
         Some(self.follow_up(observed))
+    }
+
+    /// Without this, a resumed hunt could pass although its only outage was cut short.
+    pub(super) fn repeat_interrupted(&self, case: &TestCase, store: &Path) {
+        self.announce("a case was interrupted after an outage had begun; repeating it".into());
+        match self.runner.repeat_to_the_end(case) {
+            Ok(observed) => {
+                let mut observed = self.follow_up(observed);
+                self.record(None, self.examine(&mut observed), &mut observed);
+            }
+            Err(AttemptError::Interrupted) => return,
+            Err(_) => self.journal().unrecovered += 1,
+        }
+        let _ = std::fs::remove_dir_all(store);
     }
 
     /// An exploration confirms an outage in a later round.
