@@ -202,3 +202,32 @@ fn a_resumed_hunt_does_not_repeat_the_finished_runs_of_its_calibration() {
     assert_eq!(journal(&hunt)["calibration_cases"], 2, "{text}");
     assert!(journal(&hunt)["calibration_runs"].is_null());
 }
+
+#[test]
+fn a_resumed_hunt_repeats_a_case_that_was_killed_during_an_outage() {
+    let Some(directory) = crash_store("none") else { return };
+    let path = directory.path();
+    // Once restarted, the store accepts connections and never answers.
+    let hang = "import os, selectors, sys, time
+mark = sys.argv[2] + '/started'
+def hang(*_):
+    time.sleep(15)
+    open('down', 'w').close()
+    time.sleep(1000)
+if os.path.exists(mark): selectors.DefaultSelector.select = hang
+open(mark, 'w').close()
+";
+    let server = fs::read_to_string(path.join("store.py")).unwrap();
+    let hang = hang.replace("down", &path.join("down").to_string_lossy());
+    fs::write(path.join("store.py"), hang + &server).unwrap();
+    let flags = "hunt --faults kill --stop-on violation --check recover-within=30s";
+    let mut command = Command::new(env!("CARGO_BIN_EXE_tribunal"));
+    let mut child = command.args(words(flags)).current_dir(path).spawn().unwrap();
+    let is_down = within_two_minutes(|| path.join("down").exists());
+    child.kill().unwrap();
+    child.wait().unwrap();
+    assert!(is_down && within_two_minutes(|| !is_used(path)));
+
+    let (code, text) = tribunal(path, &words(&format!("{flags} --resume")));
+    assert!(code == 1 && text.contains("interrupted after an outage"), "{text}");
+}
