@@ -288,7 +288,7 @@ fn a_node_gets_time_to_finish_its_start_after_an_error() {
     seen.events.events[0].while_starting = true;
     grammar.observe(&seen, &mut knowledge);
     let steps = r"manifest while starting[^;]+fail for 0.3s";
-    let text = faults_of(&first_cases(30, (grammar, knowledge), &[])).join("\n");
+    let text = faults_of(&first_cases(100, (grammar, knowledge), &[])).join("\n");
     assert!(regex::Regex::new(steps).unwrap().is_match(&text), "{text}");
 }
 
