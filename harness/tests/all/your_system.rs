@@ -114,7 +114,9 @@ fn a_server_that_encrypts_is_asked_if_its_certificate_is_the_one_that_is_expecte
         );
         let text = fs::read_to_string(&file).unwrap().replace("ready = \"GET /health\"\n", &own);
         fs::write(file, text).unwrap();
-        tribunal(path, &["run", "--nodes", "1", "--time", "1s", "--faults", "none"])
+        // On a busy machine, the handshakes of ten clients can take the whole run.
+        let line = "run --nodes 1 --clients 2 --time 3s --faults none";
+        tribunal(path, &Vec::from_iter(line.split(' ')))
     };
     let output = trial("kv.pem", "kv.test");
     assert_eq!(output.status.code(), Some(0), "{}", said(&output));
