@@ -129,6 +129,27 @@ def test_sign_up():
 }
 
 #[test]
+fn a_fixture_that_is_stuck_in_one_try_keeps_the_exploration_from_passing() {
+    let Some(system) = signup() else { return };
+    let test = "import pathlib, pytest, signup, uuid
+STUCK, HAPPENED = [], pathlib.Path(__file__).with_name('happened')
+@pytest.fixture(autouse=True)
+def application(): assert not STUCK
+@pytest.mark.tribunal_explore
+def test_sign_up():
+    STUCK.append(True)
+    try: assert signup.sign_up(str(uuid.uuid4()))
+    except Exception:
+        if HAPPENED.exists(): STUCK.clear()
+        HAPPENED.touch()
+        raise
+    STUCK.clear()";
+    system.write("test_signup.py", test);
+    let line = exploration("none", "lost-replies", "--check recover-within=1s");
+    expect(&system, &line, 1, "its fixtures kept");
+}
+
+#[test]
 fn a_broken_connection_in_a_session_fixture_has_to_be_declared() {
     let Some(system) = signup() else { return };
     system.edit("tribunal.toml", "[effects]\nrun", "#");

@@ -127,6 +127,8 @@ pub struct TestBody {
     pub fixture_messages: u64,
     /// Whether an exception without any fault keeps it from passing again in its process.
     pub is_broken_by_abort: bool,
+    /// Whether a check has failed in a way that its fixtures could also explain.
+    pub has_suspect_fixtures: bool,
 }
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]

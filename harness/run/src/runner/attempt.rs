@@ -135,6 +135,7 @@ impl Attempt<'_> {
         } else if reruns {
             let Some(recovery) = self.await_recovery(command, calls, &mut result.body).await?
             else {
+                result.body.has_suspect_fixtures = true;
                 return Ok(CommandEnd::NotRun(STUCK_FIXTURES.to_owned()));
             };
             result.recovery = Some(recovery);
@@ -146,6 +147,7 @@ impl Attempt<'_> {
                 if again.are_violated() && self.is_teardown_suspect() {
                     again = self.check_after_working_teardown(command).await?;
                     if !again.hold() {
+                        result.body.has_suspect_fixtures = true;
                         return Ok(CommandEnd::NotRun(UNUSUAL_FIXTURES.to_owned()));
                     }
                 }

@@ -186,11 +186,17 @@ impl Strategy for Explorer {
         let AttemptResult { body, effects, .. } = observed.attempt.clone().unwrap_or_default();
         let NewEffects { count, order, .. } = effects.and_then(Result::ok).unwrap_or_default();
         let expected = observed.case.checked_effects().map_or(&[][..], |it| &it.expect);
-        if attempt.state == State::Passed
+        let has_more_effects = attempt.state == State::Passed
             && (1..count).contains(&exploration.baseline.effects)
-            && !Guarantee::AtLeastOnce.is_sole_count(expected)
-        {
+            && !Guarantee::AtLeastOnce.is_sole_count(expected);
+        if has_more_effects {
             attempt.state = State::Inconclusive(summary::MORE_EFFECTS.to_owned());
+        }
+        // These may be symptoms of an intermittent bug, so a later try that passes is no excuse.
+        if let State::Inconclusive(why) = &attempt.state
+            && (has_more_effects || body.has_suspect_fixtures || body.is_broken_by_abort)
+        {
+            exploration.gap.get_or_insert_with(|| summary::without_result(&attempt.step, why));
         }
         if attempt.state == State::Passed {
             let are_fixtures_stuck = body.has_repeated

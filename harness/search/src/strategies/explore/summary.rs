@@ -49,6 +49,10 @@ const LEFTOVER_DATA: &str = "the test kept failing on stored data, which either 
 /// The JSON document has all of them.
 const LINES_MAX: usize = 20;
 
+pub(super) fn without_result(step: &str, why: &str) -> String {
+    format!("`{step}` had no result: {why}")
+}
+
 impl Exploration {
     fn unfinished(&self) -> Vec<&str> {
         self.steps_in(|it| matches!(it, State::Waiting | State::Running))
@@ -74,8 +78,8 @@ impl Exploration {
             );
         }
         let of_step = self.attempts.iter().find_map(|it| match &it.state {
-            State::Inconclusive(why) => Some(format!("`{}` had no result: {why}", it.step)),
-            State::Vanished => Some(format!("`{}` had no result: {CALL_VANISHED}", it.step)),
+            State::Inconclusive(why) => Some(without_result(&it.step, why)),
+            State::Vanished => Some(without_result(&it.step, CALL_VANISHED)),
             State::LeftoverData => Some(format!("after `{}`, {LEFTOVER_DATA}", it.step)),
             _ => None,
         });
