@@ -74,27 +74,20 @@ impl Grammar {
         {
             profile.set_failover_ms(elected_ms - fault.start_ms);
         }
-        let needs_largest_value =
-            self.has_form(Form::Recording) && !profile.faults.is_empty() && !profile.is_exclusive;
-        let needs_weak_moments = self.has_form(Form::WeakMoments)
+        if self.has_form(Form::Recording) && !profile.faults.is_empty() && !profile.is_exclusive {
+            profile.value_bytes_max = self.largest_value(&calm.case, &profile, measure);
+        }
+        if self.has_form(Form::WeakMoments)
             && self.uses_events
             && !profile.is_exclusive
             && (has_power_failures || profile.allows_step(Verb::KILL.on_one))
-            && calm.case.supports_value_size();
-        // These runs measure no times, so they do not disturb each other.
-        let (timed, case) = (&profile.clone(), &calm.case);
-        std::thread::scope(|scope| {
-            let largest_value = needs_largest_value
-                .then(|| scope.spawn(|| self.largest_value(case, timed, measure)));
-            let weak_moments =
-                needs_weak_moments.then(|| scope.spawn(|| self.find_weak_moments(timed, measure)));
-            if profile.allows(SLOW_CODE.name) {
-                self.find_functions(&mut profile, measure)?;
-            }
-            profile.value_bytes_max = largest_value.and_then(|it| it.join().ok()?);
-            profile.weak_moments = weak_moments.and_then(|it| it.join().ok()?).unwrap_or_default();
-            Ok::<_, Failure>(())
-        })?;
+            && calm.case.supports_value_size()
+        {
+            profile.weak_moments = self.find_weak_moments(&profile, measure).unwrap_or_default();
+        }
+        if profile.allows(SLOW_CODE.name) {
+            self.find_functions(&mut profile, measure)?;
+        }
         Ok(Some(profile))
     }
 
