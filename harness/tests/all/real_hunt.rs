@@ -205,6 +205,15 @@ fn a_resumed_hunt_does_not_repeat_the_finished_runs_of_its_calibration() {
 
 #[test]
 fn a_resumed_hunt_repeats_a_case_that_was_killed_during_an_outage() {
+    resume_after_kill_during_outage(true, 1, "interrupted after an outage");
+}
+
+#[test]
+fn a_resumed_hunt_is_unknown_if_an_interrupted_outage_does_not_recur() {
+    resume_after_kill_during_outage(false, 2, "its repetition did not reproduce");
+}
+
+fn resume_after_kill_during_outage(recurs: bool, expected_code: i32, phrase: &str) {
     let Some(directory) = crash_store("none") else { return };
     let path = directory.path();
     // Once restarted, the store accepts connections and never answers.
@@ -212,13 +221,14 @@ fn a_resumed_hunt_repeats_a_case_that_was_killed_during_an_outage() {
 mark = sys.argv[2] + '/started'
 def hang(*_):
     time.sleep(15)
-    open('down', 'w').close()
+    open('HERE/down', 'w').close()
     time.sleep(1000)
-if os.path.exists(mark): selectors.DefaultSelector.select = hang
+if os.path.exists(mark) and not os.path.exists('HERE/cured'):
+    selectors.DefaultSelector.select = hang
 open(mark, 'w').close()
 ";
     let server = fs::read_to_string(path.join("store.py")).unwrap();
-    let hang = hang.replace("down", &path.join("down").to_string_lossy());
+    let hang = hang.replace("HERE", &path.to_string_lossy());
     fs::write(path.join("store.py"), hang + &server).unwrap();
     let flags = "hunt --faults kill --stop-on violation --check recover-within=30s";
     let mut command = Command::new(env!("CARGO_BIN_EXE_tribunal"));
@@ -228,6 +238,9 @@ open(mark, 'w').close()
     child.wait().unwrap();
     assert!(is_down && within_two_minutes(|| !is_used(path)));
 
-    let (code, text) = tribunal(path, &words(&format!("{flags} --resume")));
-    assert!(code == 1 && text.contains("interrupted after an outage"), "{text}");
+    if !recurs {
+        fs::write(path.join("cured"), "").unwrap();
+    }
+    let (code, text) = tribunal(path, &words(&format!("{flags} --resume --time 30s")));
+    assert!(code == expected_code && text.contains(phrase), "{text}");
 }

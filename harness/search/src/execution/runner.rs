@@ -231,7 +231,7 @@ impl<'a> Runner<'a> {
         let is_late = || {
             self.is_stopped()
                 && !is_recovering()
-                && !is_spared.get_or_init(|| is_stalled(case, &store, STALLED_AFTER))
+                && !is_spared.get_or_init(|| stalled_for(case, &store) >= STALLED_AFTER)
         };
         self.run_in(case, phase, store.clone(), &|| self.is_aborted() || stop() || is_late())
     }
@@ -362,19 +362,20 @@ fn message(last_lines: &[String]) -> String {
     last_lines[start..].join("\n").trim_start_matches("tribunal: ").to_owned()
 }
 
-/// The case of an interrupted run whose system might never have recovered.
-pub(crate) fn stalled_case(store: &Path) -> Option<TestCase> {
+/// The case of an interrupted run whose system might never have recovered, and its downtime.
+pub(crate) fn stalled_case(store: &Path) -> Option<(TestCase, Duration)> {
     let (record, spec) = RunDir::all(store).pop()?.record_and_case().ok()?;
     let case = TestCase::of_stored(&record, spec).ok()?;
-    is_stalled(&case, store, REPEATED_AFTER).then_some(case)
+    let downtime = stalled_for(&case, store);
+    (downtime >= REPEATED_AFTER).then_some((case, downtime))
 }
 
-/// Whether the run that is under way in this store is in an outage that no fault explains.
-fn is_stalled(case: &TestCase, store: &Path, length: Duration) -> bool {
+/// For how long the run in this store has been in an outage that no fault explains.
+fn stalled_for(case: &TestCase, store: &Path) -> Duration {
     let outages = || {
         let file = RunDir::all(store).pop()?.history().ok()?;
         let history = history_file::load(&file, ReadAs::default()).ok()?.reading.history;
         Some(harness_run::verdict::recovery::expectation(case, &history)?.outages(&history))
     };
-    outages().iter().flatten().any(|outage| outage.fault_free_time() >= length)
+    outages().into_iter().flatten().map(|outage| outage.fault_free_time()).max().unwrap_or_default()
 }

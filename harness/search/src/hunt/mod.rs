@@ -226,12 +226,11 @@ impl Search<'_> {
                 !entry.file_name().to_string_lossy().starts_with(Phase::Repetitions.prefix());
             match run.filter(|_| is_case).and_then(|run| Observation::read(run).ok()) {
                 Some(observed) if observed.has_failed() || observed.has_stayed_down() => {
-                    let mut observed = self.follow_up(observed.owning(store));
-                    self.record(None, self.examine(&mut observed), &mut observed);
+                    self.follow_up_and_record(None, observed.owning(store));
                 }
                 _ if is_needed => {}
-                _ if is_case && let Some(case) = stalled_case(&store) => {
-                    self.repeat_interrupted(&case, &store);
+                _ if is_case && let Some((case, downtime)) = stalled_case(&store) => {
+                    self.repeat_interrupted(&case, downtime, &store);
                 }
                 _ => drop(std::fs::remove_dir_all(store)),
             }

@@ -12,6 +12,7 @@ use harness_case::TestCase;
 use harness_config::exit::Ending;
 use std::path::Path;
 use std::sync::mpsc::{SyncSender, TrySendError, sync_channel};
+use std::time::Duration;
 
 /// The queue is finished even after the deadline, so a further case is confirmed in its own slot.
 const QUEUED_MAX: usize = 1;
@@ -28,8 +29,7 @@ impl Search<'_> {
                 for (position, observed) in cases {
                     let is_aborted = || self.runner.is_aborted();
                     let _slot = self.runner.capacity.acquire(Purpose::Repetition, &is_aborted);
-                    let mut observed = self.follow_up(observed);
-                    self.record(Some(position), self.examine(&mut observed), &mut observed);
+                    self.follow_up_and_record(Some(position), observed);
                 }
             });
             search(&queue)
@@ -52,17 +52,36 @@ impl Search<'_> {
     }
 
     /// Without this, a resumed hunt could pass although its only outage was cut short.
-    pub(super) fn repeat_interrupted(&self, case: &TestCase, store: &Path) {
+    pub(super) fn repeat_interrupted(&self, case: &TestCase, downtime: Duration, store: &Path) {
         self.announce("a case was interrupted after an outage had begun; repeating it".into());
-        match self.runner.repeat_to_the_end(case) {
+        let is_reproduced = match self.runner.repeat_to_the_end(case) {
             Ok(observed) => {
-                let mut observed = self.follow_up(observed);
-                self.record(None, self.examine(&mut observed), &mut observed);
+                let is_as_long = observed.has_unexplained_outage()
+                    || observed.violations.iter().any(|it| it.symptom.is_outage())
+                    || Duration::from_millis(observed.longest_recovery_ms) >= downtime;
+                self.follow_up_and_record(None, observed);
+                is_as_long
             }
             Err(AttemptError::Interrupted) => return,
-            Err(_) => self.journal().unrecovered += 1,
+            Err(_) => false,
+        };
+        if !is_reproduced {
+            let text = format!(
+                "an interrupted case had been down for {} s, which its repetition did not \
+                 reproduce; --fresh starts a new hunt",
+                downtime.as_secs()
+            );
+            let mut journal = self.journal();
+            journal.unrecovered += 1;
+            journal.add_warning(Reason::NotRecovered, &text);
+            self.save(&journal);
         }
         let _ = std::fs::remove_dir_all(store);
+    }
+
+    pub(super) fn follow_up_and_record(&self, position: Option<u64>, observed: Observation) {
+        let mut observed = self.follow_up(observed);
+        self.record(position, self.examine(&mut observed), &mut observed);
     }
 
     /// An exploration confirms an outage in a later round.
