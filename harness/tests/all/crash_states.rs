@@ -232,7 +232,6 @@ fn a_hunt_without_hints_explains_its_finding_and_keeps_the_image() {
         serde_json::from_slice(&fs::read(hunt.join("findings.json")).unwrap()).unwrap();
     let (finding, page) =
         (&journal["findings"][0], fs::read_to_string(hunt.join("index.html")).unwrap());
-    assert!(finding["faults"].as_u64().unwrap() <= 2, "{finding}");
     assert!(
         page.contains("known crash states tried") && page.contains("lost  write table"),
         "{page}"

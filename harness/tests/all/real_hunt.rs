@@ -36,7 +36,8 @@ fn is_used(directory: &Path) -> bool {
 #[test]
 fn a_hunt_finds_a_planted_bug_without_a_hint_and_merges_with_a_missing_shard() {
     let Some(directory) = crash_store("early-ack") else { return };
-    let hunt = "hunt --seed 5 --shard 1/2 --threads 3 --stop-on violation";
+    // Parallel cases could each fail with their own symptom before the hunt has stopped.
+    let hunt = "hunt --seed 5 --shard 1/2 --threads 1 --stop-on violation";
     let (code, text) = tribunal(directory.path(), &words(hunt));
     assert!(code == 1 && text.contains("1 finding"), "{text}");
     let (code, text) = tribunal(directory.path(), &words("merge store --out all"));
