@@ -218,7 +218,7 @@ fn an_announced_body_is_checked_before_its_teardown() {
     let script = format!("redis-cli -h db incr fixture\n{body}\nredis-cli -h db flushall");
     let flags = "--set vary.bug=dual-write --faults reset-connections --calls RPUSH";
     let text = explore(&system, flags, &script, (1, &["verify failed", "exploring 1 step"]));
-    assert!(!text.contains("INCR") && !text.contains("FLUSHALL"), "{text}");
+    assert!(!text.contains("incr from") && !text.contains("flushall from"), "{text}");
     let twice = format!("{body}\nredis-cli -h db incr runs\n{body}");
     explore(&system, "--faults lost-replies --calls INCR", &twice, (0, &["1 of 1 step"]));
 }

@@ -108,7 +108,9 @@ impl Exploration {
             let steps = steps::of_call(call, &roster, &explorer.faults);
             self.has_workers |= caller == Caller::Worker;
             let is_recent = |ms| 2 * Duration::from_millis(ms) < case.spec.settle;
-            if !explorer.calls.is_empty() && !explorer.calls.iter().any(|it| name.contains(it)) {
+            // A Redis command is named as its client has spelled it.
+            let selects = |text: &String| name.to_lowercase().contains(&text.to_lowercase());
+            if !explorer.calls.is_empty() && !explorer.calls.iter().any(selects) {
                 self.unselected.insert(name);
                 continue;
             } else if steps.is_empty() {
