@@ -216,13 +216,40 @@ fn describe_inconclusive(file: &CrashStatesFile) -> Option<String> {
 
 /// Why the power failures of a run have tested too little for it to pass.
 pub fn doubt(case: &TestCase, run: &RunDir) -> Option<Doubt> {
-    let file = CrashStatesFile::read(run)?;
-    let why = if file.has_unknown_sync_range {
-        UNKNOWN_SYNC_RANGE.to_owned()
-    } else if case.spec.crash_states.is_some() && file.counts.tried == 0 {
-        "no crash state was checked; see docs/guides/crash-consistency.md".to_owned()
+    doubt_about(&CrashStatesFile::read(run)?, case.spec.crash_states.is_some())
+}
+
+fn doubt_about(file: &CrashStatesFile, expects_states: bool) -> Option<Doubt> {
+    // A single `DiskLimit` makes a whole hunt unknown, whereas the others count only for a case.
+    let (reason, why) = if file.has_unknown_sync_range {
+        (Reason::DiskLimit, UNKNOWN_SYNC_RANGE.to_owned())
+    } else if expects_states && file.counts.tried == 0 {
+        let why = "no crash state was checked; see docs/guides/crash-consistency.md";
+        (Reason::TooFewOperations, why.to_owned())
+    } else if 2 * file.counts.inconclusive > file.counts.tried {
+        (Reason::Undecided, describe_inconclusive(file)?)
     } else {
-        describe_inconclusive(&file).filter(|_| 2 * file.counts.inconclusive > file.counts.tried)?
+        return None;
     };
-    Some(Doubt { reason: Reason::DiskLimit, why })
+    Some(Doubt { reason, why })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{CrashStatesFile, Reason, doubt_about};
+
+    #[test]
+    fn only_a_hidden_range_is_a_limit_of_the_disk() {
+        for (has_unknown_sync_range, tried, inconclusive, expected) in [
+            (true, 4, 0, Some(Reason::DiskLimit)),
+            (false, 0, 0, Some(Reason::TooFewOperations)),
+            (false, 4, 3, Some(Reason::Undecided)),
+            (false, 4, 2, None),
+        ] {
+            let doubt = Some("a read timed out".to_owned());
+            let mut file = CrashStatesFile { has_unknown_sync_range, doubt, ..Default::default() };
+            (file.counts.tried, file.counts.inconclusive) = (tried, inconclusive);
+            assert_eq!(doubt_about(&file, true).map(|it| it.reason), expected);
+        }
+    }
 }
