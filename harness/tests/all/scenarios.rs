@@ -21,6 +21,16 @@ fn texts(directory: &Path, step: &str) -> Vec<String> {
 }
 
 #[test]
+fn operations_are_not_expected_after_the_end_of_a_scenario() {
+    let directory = tempfile::tempdir().unwrap();
+    let run =
+        "run raft --on sim --seed 1 --time 5m --rate 2 --keys 1 --workload register --scenario";
+    let run = Vec::from_iter(run.split(' ').chain(["wait 6s; end"]));
+    let (code, text) = tribunal(directory.path(), &run);
+    assert_eq!(code, 0, "{text}");
+}
+
+#[test]
 fn steps_are_taken_in_order_and_healed() {
     let directory = tempfile::tempdir().unwrap();
     let steps = "isolate the leader; wait for a new one; kill n2; wait 1s; heal";

@@ -3,6 +3,7 @@
 use super::{Check, Run};
 use crate::verdict::recovery::{self, stopped_by_damage};
 use checkers::progress;
+use checkers_core::timeline::{Timeline, length};
 use checkers_core::verdict::{Judgement, Verdict};
 use nemesis::registry::display_name;
 
@@ -38,7 +39,12 @@ impl Check for Progress {
             run.settings.recover_within.filter(|_| stopped_by_damage(case, run.history).is_empty());
         let recovery_ms = deadline.map(|time| time.as_millis() as u64);
         let rate_per_s = run.claims.settings.rate_per_s.unwrap_or(UNLIMITED_RATE_PER_S);
-        let generated = u64::from(rate_per_s) * case.spec.time.as_millis() as u64 / 1000;
+        let mut main_ms = case.spec.time.as_millis() as u64;
+        if case.spec.scenario.is_some() {
+            // A scenario may end long before `--time`, as those of hunts do.
+            main_ms = main_ms.min(length(Timeline::of(run.history).main) / 1_000_000);
+        }
+        let generated = u64::from(rate_per_s) * main_ms / 1000;
         let planned = case.operations.as_ref().map_or(generated, |script| script.len() as u64);
         let is_custom = workloads::user_operations::are_used_by(case.workload);
         let check = if is_custom { progress::check_with_conflicts } else { progress::check };
