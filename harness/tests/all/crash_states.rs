@@ -223,7 +223,9 @@ fn a_kill_leaves_no_write_back_error_for_the_next_process() {
 #[test]
 fn a_hunt_without_hints_explains_its_finding_and_keeps_the_image() {
     let Some(directory) = disk_store("two-blocks") else { return };
-    let words = ["hunt", "--threads=1", "--stop-on=violation", "--json", "--progress=none"];
+    // The store has a second bug: after a failed fsync, it serves data that is not durable.
+    let faults = "--faults=default,-disk-errors";
+    let words = ["hunt", faults, "--threads=1", "--stop-on=violation", "--json", "--progress=none"];
     let (code, text) = tribunal(directory.path(), &words);
     assert_eq!(code, 1, "{text}");
     let hunt =
@@ -232,6 +234,7 @@ fn a_hunt_without_hints_explains_its_finding_and_keeps_the_image() {
         serde_json::from_slice(&fs::read(hunt.join("findings.json")).unwrap()).unwrap();
     let (finding, page) =
         (&journal["findings"][0], fs::read_to_string(hunt.join("index.html")).unwrap());
+    assert!(finding["faults"].as_u64().unwrap() <= 2, "{finding}");
     assert!(
         page.contains("known crash states tried") && page.contains("lost  write table"),
         "{page}"

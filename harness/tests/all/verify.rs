@@ -91,7 +91,8 @@ fn every_command_of_a_report_works_in_a_fresh_checkout_with_a_moved_artifact() {
                  [[test]]\nname = 'b'\ntarget = 'tribunal.toml'\nscenario = 'wait 2s; power-off n1; heal; end'\n";
     fs::write(runner.path().join("suite.toml"), suite).unwrap();
     expect(runner.path(), "suite suite.toml --out out", 1, "[new]");
-    let hunt = "hunt --on sim --seed 1 --threads 1 --run-time 3s --ops-per-key 2..3 --faults power --strategy events --stop-on violation --store out/sim";
+    // Only a minimized finding has the rate that tells `verify` how often to repeat it.
+    let hunt = "hunt --on sim --seed 1 --threads 1 --run-time 3s --ops-per-key 2..3 --faults power --strategy events --cases 2 --store out/sim";
     let text = expect(runner.path(), hunt, 1, "Acknowledged write lost");
     let replay = text.split_once("run it  tribunal ").unwrap().1.lines().next().unwrap();
     expect(runner.path(), &format!("{replay} --store out/replay"), 1, "identical");
