@@ -92,7 +92,7 @@ fn every_command_of_a_report_works_in_a_fresh_checkout_with_a_moved_artifact() {
     fs::write(runner.path().join("suite.toml"), suite).unwrap();
     expect(runner.path(), "suite suite.toml --out out", 1, "[new]");
     // Only a minimized finding has the rate that tells `verify` how often to repeat it.
-    let hunt = "hunt --on sim --seed 1 --threads 1 --run-time 3s --ops-per-key 2..3 --faults power --strategy events --cases 2 --store out/sim";
+    let hunt = "hunt --on sim --seed 1 --threads 1 --run-time 3s --ops-per-key 2..3 --faults power --strategy events --cases 12 --store out/sim";
     let text = expect(runner.path(), hunt, 1, "Acknowledged write lost");
     let replay = text.split_once("run it  tribunal ").unwrap().1.lines().next().unwrap();
     expect(runner.path(), &format!("{replay} --store out/replay"), 1, "identical");
