@@ -179,7 +179,8 @@ fn commands_on_pages_are_accepted() {
     let mut complaints = Vec::new();
     let mut seen = 0;
     for (page, text) in pages() {
-        for (number, command) in commands(&text) {
+        // The shell replaces this variable with a number.
+        for (number, command) in commands(&text.replace("$RANDOM", "1")) {
             seen += 1;
             if let Err(error) = harness::parser().try_get_matches_from(&command)
                 && error.use_stderr()
