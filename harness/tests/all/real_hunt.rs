@@ -244,4 +244,9 @@ open(mark, 'w').close()
     }
     let (code, text) = tribunal(path, &words(&format!("{flags} --resume --time 30s")));
     assert!(code == expected_code && text.contains(phrase), "{text}");
+    if !recurs {
+        let run = text.split_whitespace().find(|word| word.starts_with("runs/")).expect(&text);
+        let mut hunts = fs::read_dir(path.join("store/hunts")).unwrap().flatten();
+        assert!(hunts.any(|hunt| hunt.path().join(run).is_dir()), "{text}");
+    }
 }

@@ -172,8 +172,12 @@ impl Observation {
     /// Whether the system stayed down although its nodes run, whatever else has failed.
     pub(crate) fn has_unexplained_outage(&self) -> bool {
         let is_down = self.judgements.iter().any(|it| it.has_reason(Reason::NotRecovered));
-        let is_reported = || self.violations.iter().any(|it| it.symptom.is_outage());
-        self.has_not_recovered() || is_down && !self.has_lost_a_node() && !is_reported()
+        self.has_not_recovered()
+            || is_down && !self.has_lost_a_node() && !self.has_outage_violation()
+    }
+
+    pub(crate) fn has_outage_violation(&self) -> bool {
+        self.violations.iter().any(|it| it.symptom.is_outage())
     }
 
     fn has_lost_a_node(&self) -> bool {

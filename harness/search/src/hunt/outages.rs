@@ -10,6 +10,7 @@ use crate::execution::runner::AttemptError;
 use checkers_core::reason::Reason;
 use harness_case::TestCase;
 use harness_config::exit::Ending;
+use harness_store::RunDir;
 use std::path::Path;
 use std::sync::mpsc::{SyncSender, TrySendError, sync_channel};
 use std::time::Duration;
@@ -57,7 +58,7 @@ impl Search<'_> {
         let is_reproduced = match self.runner.repeat_to_the_end(case) {
             Ok(observed) => {
                 let is_as_long = observed.has_unexplained_outage()
-                    || observed.violations.iter().any(|it| it.symptom.is_outage())
+                    || observed.has_outage_violation()
                     || Duration::from_millis(observed.longest_recovery_ms) >= downtime;
                 self.follow_up_and_record(None, observed);
                 is_as_long
@@ -65,18 +66,24 @@ impl Search<'_> {
             Err(AttemptError::Interrupted) => return,
             Err(_) => false,
         };
-        if !is_reproduced {
-            let text = format!(
-                "an interrupted case had been down for {} s, which its repetition did not \
-                 reproduce; --fresh starts a new hunt",
-                downtime.as_secs()
-            );
-            let mut journal = self.journal();
-            journal.unrecovered += 1;
-            journal.add_warning(Reason::NotRecovered, &text);
-            self.save(&journal);
+        if is_reproduced {
+            let _ = std::fs::remove_dir_all(store);
+            return;
         }
-        let _ = std::fs::remove_dir_all(store);
+        // Its history and logs are the only evidence of the outage.
+        let run = RunDir::all(store).pop();
+        let path = run.as_ref().map_or(store, RunDir::path);
+        let run = path.strip_prefix(&self.runner.directory).unwrap_or(path).display().to_string();
+        let text = format!(
+            "an interrupted case had been down for {} s, which its repetition did not reproduce; \
+             its logs are in {run} in the hunt's directory, and --fresh starts a new hunt",
+            downtime.as_secs()
+        );
+        let mut journal = self.journal();
+        journal.unrecovered += 1;
+        journal.add_warning(Reason::NotRecovered, &text);
+        journal.examples.insert(text, run);
+        self.save(&journal);
     }
 
     pub(super) fn follow_up_and_record(&self, position: Option<u64>, observed: Observation) {

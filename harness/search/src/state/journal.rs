@@ -213,9 +213,6 @@ impl Journal {
                 "`leave` or `join` of [membership] kept failing",
             );
         }
-        if observed.crash_states.has_unknown_sync_range {
-            *self.reason_codes.entry(Reason::DiskLimit).or_default() += 1;
-        }
         let is_its_step =
             |it: &&mut Listed| it.entry.scenario == observed.case.spec.scenario.as_slice();
         for listed in self.known.iter_mut().filter(is_its_step).filter(|_| observed.case.is_exec())
@@ -240,10 +237,14 @@ impl Journal {
         {
             self.examples.extend(observed.keep(directory).map(|run| (reason.clone(), run)));
         }
+        let mut codes = BTreeMap::new();
         if !observed.has_failed() {
-            let codes = unknown_reasons(&observed.judgements).into_iter().map(|code| (code, 1));
-            add_counts(&mut self.reason_codes, codes.collect());
+            codes.extend(unknown_reasons(&observed.judgements).into_iter().map(|code| (code, 1)));
         }
+        if observed.crash_states.has_unknown_sync_range {
+            codes.insert(Reason::DiskLimit, 1);
+        }
+        add_counts(&mut self.reason_codes, codes);
     }
 
     /// The directories below `runs` that have to stay.
