@@ -40,6 +40,9 @@ use orders::Orders;
 use reads::Reads;
 use tally::{Tally, Words};
 
+/// Hunts check many short histories at once, which would only wait for the thread pool.
+const PARALLEL_TXNS_MIN: usize = 10_000;
+
 /// The version orders of a history, for whoever asks why an edge is there.
 #[derive(Debug)]
 pub struct Append<'a> {
@@ -61,21 +64,33 @@ pub fn infer(table: &Table) -> (Inferred, Append<'_>) {
 }
 
 fn dependencies(table: &Table, orders: &Orders) -> Inferred {
-    let mut dependencies = Dependencies::new(table, orders);
-    let mut reads = Reads::new(table, orders);
-    let mut tally = Tally::new(table);
-    for (id, txn) in table.txns() {
-        let mops = table.mops(id);
-        dependencies.txn(id, mops);
-        reads.txn(id, txn, mops, &mut tally);
-    }
+    let infer_edges = || {
+        let mut dependencies = Dependencies::new(table, orders);
+        for (id, _) in table.txns() {
+            dependencies.txn(id, table.mops(id));
+        }
+        dependencies.finish()
+    };
+    let ((edges, mut gaps), mut tally) = if table.len() < PARALLEL_TXNS_MIN {
+        (infer_edges(), check_reads(table, orders))
+    } else {
+        rayon::join(infer_edges, || check_reads(table, orders))
+    };
     versions::check(table, orders, &mut tally);
     let in_program_order = versions::check_program_order(table, orders, &mut tally);
-    let (edges, mut gaps) = dependencies.finish();
     if !in_program_order {
         gaps.push("a transaction's appends were observed out of program order".into());
     }
     Inferred { edges, findings: tally.finish(), gaps, unjudged: None }
+}
+
+fn check_reads<'a>(table: &'a Table, orders: &Orders) -> Tally<'a> {
+    let mut reads = Reads::new(table, orders);
+    let mut tally = Tally::new(table);
+    for (id, txn) in table.txns() {
+        reads.txn(id, txn, table.mops(id), &mut tally);
+    }
+    tally
 }
 
 /// An element that was appended twice says nothing of who was seen (Elle refuses it, too). What a
@@ -89,12 +104,7 @@ fn unjudged(table: &Table, orders: &Orders, duplicate: &orders::Duplicate) -> In
     } else {
         format!("by {first} and by {second}")
     };
-    let mut reads = Reads::new(table, orders);
-    let mut tally = Tally::new(table);
-    for (id, txn) in table.txns() {
-        reads.txn(id, txn, table.mops(id), &mut tally);
-    }
-    let mut findings = tally.finish();
+    let mut findings = check_reads(table, orders).finish();
     findings.retain(|found| matches!(found.anomaly, Anomaly::GarbageRead | Anomaly::Internal));
     Inferred {
         edges: Edges::new(table.len()),
