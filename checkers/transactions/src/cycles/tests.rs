@@ -252,6 +252,14 @@ proptest! {
     }
 }
 
+#[test]
+fn a_cycle_through_the_third_origin_of_an_auxiliary_vertex_is_found() {
+    let direct = [(0, 3), (1, 3), (0, 2), (3, 1), (1, 0)].map(|(from, to)| (from, to, Dep::Ww));
+    // The second target keeps the vertex from being dissolved.
+    let auxiliary = vec![(vec![0, 1, 2], Dep::Realtime, vec![3, 3])];
+    check(&Small { txns: 4, direct: direct.to_vec(), auxiliary }, &APPEND, 0).unwrap();
+}
+
 fn found_in(edges: Edges) -> Vec<(&'static str, Vec<u32>)> {
     let found = search(&edges.into_graph(), &asked(&APPEND, false), &Budget::default());
     let cycles = found.expect("nobody stops it").cycles;

@@ -66,7 +66,7 @@ pub(super) struct Walk<'a> {
     next: Vec<u32>,
     /// Of a kind with one rw: where each vertex stands in an order of the other edges.
     ranks: Option<Vec<u32>>,
-    /// Whether something was found that is no such cycle.
+    /// Whether something was found that is no such cycle, or a cycle may have been missed.
     pub(super) doubtful: bool,
 }
 
@@ -141,12 +141,13 @@ impl<'a> Walk<'a> {
                             self.reach(place, self.reached[at - 1]);
                             level_end += 1;
                         }
+                    } else if !self.is_hop(vertex, to, source) {
+                        self.doubtful |= self.may_have_dropped_hop(place, to);
                     } else if to == start {
-                        let hop = source.0 != to && !self.has_better(vertex, to, source);
-                        if hop && self.automaton.accepts[after as usize] {
+                        if self.automaton.accepts[after as usize] {
                             return Some(place);
                         }
-                    } else if source.0 != to && !self.has_better(vertex, to, source) {
+                    } else {
                         let target = to as usize * states + after as usize;
                         let target = u32::try_from(target).expect("places are counted so");
                         if self.parent[target as usize] == NONE {
@@ -191,6 +192,20 @@ impl<'a> Walk<'a> {
         let dep = label?;
         let after = self.automaton.next[state as usize][dep as usize];
         (after != DEAD).then_some((after, (vertex, dep)))
+    }
+
+    fn is_hop(&self, vertex: u32, to: u32, source: (u32, Dep)) -> bool {
+        source.0 != to && !self.has_better(vertex, to, source)
+    }
+
+    /// Whether an auxiliary vertex is full of origins without a hop to a transaction. An origin
+    /// that did not fit may have one.
+    fn may_have_dropped_hop(&self, place: u32, to: u32) -> bool {
+        let (vertex, state, slot) = self.read(place);
+        slot == ORIGINS_MAX - 1 && {
+            let origins = &self.origin[self.auxiliary(vertex, state)..][..ORIGINS_MAX];
+            !origins.iter().any(|origin| self.is_hop(vertex, to, *origin))
+        }
     }
 
     /// Whether the pair that an auxiliary vertex closes is there directly, for a reason that names
