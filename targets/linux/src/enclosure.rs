@@ -135,8 +135,12 @@ pub fn enter() -> Result<Entered, Refused> {
 
 /// Makes the namespaces and forks. Returns twice: in the new process the report's controller is 0.
 fn open_and_fork(facts: &Facts) -> Report {
-    let opened = open(facts, Piece::ProcessNamespace)
-        .and_then(|()| sys::fork().map_err(|errno| (Piece::ProcessNamespace, errno)));
+    let opened = open(facts, Piece::ProcessNamespace).and_then(|()| {
+        // System V objects of killed nodes would stay on the host, and collide with those of
+        // parallel runs. Few systems use any, so a kernel without this namespace is not an error.
+        let _ = unshare(CloneFlags::CLONE_NEWIPC);
+        sys::fork().map_err(|errno| (Piece::ProcessNamespace, errno))
+    });
     match opened {
         Ok(ForkResult::Child) => Report { failed: None, controller: Pid::from_raw(0) },
         Ok(ForkResult::Parent { child }) => Report { failed: None, controller: child },

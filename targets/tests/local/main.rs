@@ -97,6 +97,7 @@ const OUTSIDE: &[(&str, OutsideCase)] = &[
     ("nothing_survives_a_killed_controller", survivors::nothing_survives_a_killed_controller),
     ("nothing_survives_a_killed_guardian", survivors::nothing_survives_a_killed_guardian),
     ("no_node_survives_without_namespaces", survivors::no_node_survives_without_namespaces),
+    ("no_shared_memory_survives", survivors::no_shared_memory_survives),
     ("signals_are_handed_on", survivors::signals_are_handed_on),
 ];
 
@@ -226,6 +227,7 @@ fn run_case(name: &str, folder: &Path) -> ExitCode {
     let case = match name {
         "measure" => measure,
         "linger" => survivors::linger,
+        "leak_shared_memory" => survivors::leak_shared_memory,
         "exit" => survivors::exit_with_seven,
         "await_signal" => survivors::await_signal,
         _ => CASES.iter().chain(LINK_CASES).find(|(known, _)| *known == name).unwrap().1,

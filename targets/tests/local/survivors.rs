@@ -9,7 +9,7 @@ use nix::sys::signal::{SigSet, Signal, kill};
 use nix::unistd::Pid;
 use std::os::unix::ffi::OsStrExt;
 use std::path::Path;
-use std::process::{Child, ExitStatus, Stdio};
+use std::process::{Child, Command, ExitStatus, Stdio};
 use std::time::{Duration, Instant};
 use targets::local::enclosure::Enclosed;
 use targets::local::{Fabric, Local};
@@ -49,6 +49,27 @@ pub(crate) fn the_guardian_tells_the_end(folder: &Path) {
     let status = case_command("exit", folder).status().unwrap();
     skip_if_refused(status);
     assert_eq!(status.code(), Some(7));
+}
+
+const SEGMENTS: &str = "/proc/sysvipc/shm";
+
+/// A controller whose child leaves a System V segment behind, as a killed PostgreSQL does.
+pub(crate) fn leak_shared_memory(_: Enclosed, folder: &Path) {
+    assert!(Command::new("ipcmk").args(["--shmem", "1"]).output().unwrap().status.success());
+    std::fs::write(folder.join("segments"), std::fs::read(SEGMENTS).unwrap()).unwrap();
+}
+
+pub(crate) fn no_shared_memory_survives(folder: &Path) {
+    let status = case_command("leak_shared_memory", folder).status().unwrap();
+    skip_if_refused(status);
+    assert!(status.success());
+    let keys_in = |table: &Path| -> Vec<String> {
+        let text = std::fs::read_to_string(table).unwrap();
+        text.lines().skip(1).map(|row| row.split_whitespace().take(1).collect()).collect()
+    };
+    let inside = keys_in(&folder.join("segments"));
+    assert_eq!(inside.len(), 1, "the run sees segments of the host");
+    assert!(!keys_in(Path::new(SEGMENTS)).contains(&inside[0]));
 }
 
 pub(crate) fn signals_are_handed_on(folder: &Path) {
