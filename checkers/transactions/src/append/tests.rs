@@ -95,7 +95,7 @@ fn g1a_a_read_of_what_failed() {
 fn a_history_that_is_checked_in_parallel_has_the_same_edges_and_findings() {
     let short = [r#"fail [["append",1,5]]"#, r#"ok [["append",1,6]]"#, r#"ok [["r",1,[5,6]]]"#];
     let mut long = short.to_vec();
-    long.resize(super::PARALLEL_TXNS_MIN, r#"ok [["r",2,[]]]"#);
+    long.resize(PARALLEL_TXNS_MIN, r#"ok [["r",2,[]]]"#);
     assert!(found(&long).iter().any(|it| it.starts_with("G1a")));
     assert_eq!(found(&long), found(&short));
     assert_eq!(edges(&lines(&long)), BTreeSet::from([(1, 2, Dep::Wr)]));
