@@ -15,6 +15,7 @@
 //!   node_names   the names that a user gave to nodes; user_input: durations, mistyped names
 //!   sim          the driver that steps a protocol in virtual time
 //!   seed         one seed per run, one named stream per component
+//!   shortage     the lack of descriptors, space or memory, for which no node is blamed
 //!   sys          the allocator: large pages for long histories, a block cache for simulations
 //! ```
 
@@ -47,6 +48,7 @@ pub mod replica_history;
 pub mod secrets;
 pub mod seed;
 pub mod service;
+pub mod shortage;
 pub mod sim;
 pub mod simulation;
 pub mod sys;

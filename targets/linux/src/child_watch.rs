@@ -192,7 +192,18 @@ impl State {
                 ProcessEvent::Exit { process, status } => {
                     self.processes.entry(process).and_modify(|it| it.status = Some(status));
                 }
+                ProcessEvent::Overflow => self.report_dropped_events(),
+                ProcessEvent::Thread { .. } => {}
             }
+        }
+    }
+
+    /// The events may have been those of any node's children.
+    fn report_dropped_events(&mut self) {
+        let unix_us = jiff::Timestamp::now().as_microsecond();
+        for node in BTreeSet::from_iter(self.processes.values().map(|process| process.node)) {
+            let program = "any that ended while process events were dropped".to_owned();
+            self.exits.add(node, ChildExit { program, exit: Exit::Unknown, unix_us });
         }
     }
 
@@ -201,7 +212,9 @@ impl State {
             if process.scans.is_multiple_of(SCANS_PER_COUNT)
                 && process.has_missed_child(*id, self.serving.contains(&process.node))
             {
-                let program = format!("started by {}", process.program);
+                // A node's first process was found before it became the user's program.
+                let parent = program_name(*id).unwrap_or_else(|| process.program.clone());
+                let program = format!("started by {parent}");
                 let unix_us = jiff::Timestamp::now().as_microsecond();
                 self.exits.add(process.node, ChildExit { program, exit: Exit::Unknown, unix_us });
             }

@@ -20,6 +20,7 @@ pub mod child_watch;
 pub mod clock;
 pub mod cluster;
 pub mod compat;
+pub mod descriptor_limit;
 pub mod disk;
 pub mod enclosure;
 pub mod filter;
@@ -36,3 +37,4 @@ pub mod switch;
 pub mod sys;
 
 pub use clock::{may_have_missed_syncs, report_syncs};
+pub use process_events::receives_process_events;

@@ -36,10 +36,21 @@ pub(crate) enum ProcessEvent {
         process: i32,
         status: i32,
     },
+    /// A process has started another thread.
+    Thread {
+        process: i32,
+    },
+    /// The kernel has dropped some events, because they were not read in time.
+    Overflow,
 }
 
 #[derive(Debug)]
 pub(crate) struct ProcessEvents(Socket);
+
+/// Whether this process gets the events, and so sees every exit of a node's children.
+pub fn receives_process_events() -> bool {
+    ProcessEvents::open().is_some()
+}
 
 impl ProcessEvents {
     /// Subscribes for a later [`Self::open`], before this process leaves its namespaces.
@@ -55,7 +66,19 @@ impl ProcessEvents {
         // The second call needs no privilege, and the kernel limits it.
         let _ = setsockopt(&events.0, sockopt::RcvBufForce, &BUFFER_BYTES)
             .or_else(|_| setsockopt(&events.0, sockopt::RcvBuf, &BUFFER_BYTES));
-        Some(events)
+        events.is_confirmed().then_some(events)
+    }
+
+    /// The kernel silently ignores some subscribers, so this one has to hear of a thread of ours.
+    fn is_confirmed(&self) -> bool {
+        let own_id = std::fs::read_link("/proc/self").ok().and_then(|it| it.to_str()?.parse().ok());
+        let Some(process) = own_id else { return false };
+        // A reserved socket may be full by now.
+        while self.receive().is_some() {}
+        let has_started =
+            std::thread::Builder::new().spawn(|| ()).is_ok_and(|it| it.join().is_ok());
+        let mut events = std::iter::from_fn(|| self.receive());
+        has_started && events.any(|event| event == ProcessEvent::Thread { process })
     }
 
     /// The controller of `--on docker` shares the processes of its host, but not the network.
@@ -85,11 +108,16 @@ impl ProcessEvents {
         Ok(Self(socket))
     }
 
-    /// The next event that has arrived. After an overflow, some are missing.
+    /// The next event that has arrived.
     pub(crate) fn receive(&self) -> Option<ProcessEvent> {
         loop {
             let mut message = [0; 128];
-            let length = (&self.0).read(&mut message).ok()?;
+            let length = match (&self.0).read(&mut message) {
+                Err(error) if error.raw_os_error() == Some(libc::ENOBUFS) => {
+                    return Some(ProcessEvent::Overflow);
+                }
+                result => result.ok()?,
+            };
             if let Some(event) = decode(&message[..length]) {
                 return Some(event);
             }
@@ -97,7 +125,7 @@ impl ProcessEvents {
     }
 }
 
-/// Nothing for other events, and for those of further threads.
+/// Nothing for other events, and for the exits of further threads.
 fn decode(message: &[u8]) -> Option<ProcessEvent> {
     let words = message.as_chunks().0.get(HEADER_WORDS..)?.first_chunk::<8>()?;
     let [kind, _cpu, _, _, data @ ..] = words.map(i32::from_ne_bytes);
@@ -105,6 +133,7 @@ fn decode(message: &[u8]) -> Option<ProcessEvent> {
         (libc::PROC_EVENT_FORK, [_, parent, thread, child]) if thread == child => {
             Some(ProcessEvent::Fork { parent, child })
         }
+        (libc::PROC_EVENT_FORK, [.., process]) => Some(ProcessEvent::Thread { process }),
         (libc::PROC_EVENT_EXEC, [_, process, ..]) => Some(ProcessEvent::Exec { process }),
         (libc::PROC_EVENT_EXIT, [thread, process, status, _]) if thread == process => {
             Some(ProcessEvent::Exit { process, status })

@@ -101,8 +101,8 @@ pub fn between_fork_and_exec(
     command: &mut Command,
     prepare: impl FnMut() -> io::Result<()> + Send + Sync + 'static,
 ) {
-    // SAFETY: the callers (`process::prepare_child`, `shell::LocalShell`, `clock::warden::follow`)
-    // make system calls and nothing else.
+    // SAFETY: the callers (`process::prepare_child`, `shell::LocalShell`, `clock::warden::follow`,
+    // `descriptor_limit::restore_for`) make system calls and nothing else.
     unsafe {
         command.pre_exec(prepare);
     }

@@ -2,6 +2,7 @@
 //! not durable.
 
 mod attributes;
+mod inodes;
 mod listing;
 mod sync;
 mod watch;
@@ -17,6 +18,7 @@ use fuser::{
     OpenFlags, RenameFlags, ReplyAttr, ReplyCreate, ReplyData, ReplyDirectory, ReplyEmpty,
     ReplyEntry, ReplyOpen, ReplyStatfs, ReplyWrite, ReplyXattr, Request, TimeOrNow, WriteFlags,
 };
+use inodes::{Inodes, Name};
 use nix::libc;
 use std::collections::{HashMap, HashSet};
 use std::ffi::{OsStr, OsString};
@@ -31,6 +33,7 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use targets_core::events::FileOperation;
+use targets_core::shortage;
 
 /// How long the kernel may go by what it was told: nobody else changes these files.
 const FRESH: Duration = Duration::from_secs(5);
@@ -38,11 +41,16 @@ const FRESH: Duration = Duration::from_secs(5);
 /// What fails with this has no other reason than the fault.
 const UNPLUGGED: i32 = libc::EIO;
 
+/// The error of `disk-full`. Unlike that of a store that is really full, it has no code.
+const DISK_FULL: io::ErrorKind = io::ErrorKind::StorageFull;
+
+/// Each mount keeps one in so many of this process's descriptors for recently used inodes.
+const DESCRIPTORS_PER_RECENT_INODE: u64 = 32;
+const RECENT_INODES_MAX: u64 = 1024;
+
 /// What a session of the kernel knows.
 #[derive(Debug, Default)]
 struct Known {
-    /// By inode number, with the number of times that the kernel was told of it.
-    inodes: HashMap<u64, (Arc<File>, u64)>,
     open: HashMap<u64, Arc<File>>,
     /// The handles for reading and writing. `msync` ignores a mapping of any other.
     mappable: HashSet<u64>,
@@ -69,6 +77,7 @@ pub(super) struct Server {
     session: u64,
     root: Arc<File>,
     known: Arc<Mutex<Known>>,
+    inodes: Arc<Mutex<Inodes>>,
     watch: Option<Watch>,
 }
 
@@ -91,9 +100,18 @@ macro_rules! answer {
     ($reply:expr, $result:expr, $value:ident => $answer:expr) => {
         match $result {
             Ok($value) => $answer,
-            Err(error) => $reply.error(Errno::from(error)),
+            Err(error) => $reply.error(errno_for_node(error)),
         }
     };
+}
+
+/// The node cannot tell this server's own shortage from a fault, so the run has to know of it.
+fn errno_for_node(error: io::Error) -> Errno {
+    shortage::note(&error, "serving the files of a node");
+    if error.kind() == DISK_FULL && error.raw_os_error().is_none() {
+        return Errno::ENOSPC;
+    }
+    error.into()
 }
 
 fn system(error: i32) -> io::Error {
@@ -108,7 +126,14 @@ impl Server {
         watch: Option<Watch>,
     ) -> io::Result<Self> {
         let root = Arc::new(place(folder)?);
-        Ok(Self { ground, session, root, known: Arc::default(), watch })
+        let recent_max = crate::descriptor_limit::current() / DESCRIPTORS_PER_RECENT_INODE;
+        let inodes = Inodes::new(Arc::clone(&root), recent_max.min(RECENT_INODES_MAX) as usize);
+        let inodes = Arc::new(Mutex::new(inodes));
+        Ok(Self { ground, session, root, known: Arc::default(), inodes, watch })
+    }
+
+    fn inodes(&self) -> MutexGuard<'_, Inodes> {
+        self.inodes.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     fn known(&self) -> MutexGuard<'_, Known> {
@@ -122,11 +147,12 @@ impl Server {
     }
 
     fn inode(&self, inode: INodeNo) -> io::Result<Arc<File>> {
-        if inode == INodeNo::ROOT {
-            return Ok(Arc::clone(&self.root));
-        }
-        let known = self.known();
-        known.inodes.get(&inode.0).map(|(file, _)| Arc::clone(file)).ok_or(system(libc::ESTALE))
+        let opened = self.inodes().open(inode);
+        opened.or_else(|error| {
+            // A file that has lost its name beneath the disk may still be open.
+            let is_it = |file: &&Arc<File>| number(file).is_ok_and(|it| it == inode.0);
+            self.known().open.values().find(is_it).cloned().ok_or(error)
+        })
     }
 
     fn opened(&self, handle: FileHandle) -> io::Result<Arc<File>> {
@@ -167,20 +193,46 @@ impl Server {
 
     /// Tells the kernel of a name.
     fn entry(&self, parent: INodeNo, name: &OsStr) -> io::Result<FileAttr> {
-        self.register(place(&path(&*self.inode(parent)?).join(name))?)
+        self.register(place(&path(&*self.inode(parent)?).join(name))?, Some((parent, name)))
     }
 
-    fn register(&self, file: File) -> io::Result<FileAttr> {
+    fn register(&self, file: File, name: Option<Name<'_>>) -> io::Result<FileAttr> {
         let attributes = self.attributes(&file)?;
-        let mut known = self.known();
-        known.inodes.entry(attributes.ino.0).or_insert_with(|| (Arc::new(file), 0)).1 += 1;
+        self.inodes().register(attributes.ino, file, name);
         Ok(attributes)
+    }
+
+    fn remove_name(&self, name: Name<'_>) -> io::Result<()> {
+        let mut disk = self.disk()?;
+        let removed = self.inodes().open_named(name)?;
+        disk.log.remove((&*self.inode(name.0)?, name.1))?;
+        removed.into_iter().for_each(|inode| self.inodes().moved(inode, name, None));
+        Ok(())
+    }
+
+    /// `flags` are those of `renameat2`.
+    fn change_name(&self, from: Name<'_>, to: Name<'_>, flags: u32) -> io::Result<()> {
+        let mut disk = self.disk()?;
+        let (source, target) = {
+            let mut inodes = self.inodes();
+            (inodes.open_named(from)?, inodes.open_named(to)?)
+        };
+        disk.log.rename((&*self.inode(from.0)?, from.1), (&*self.inode(to.0)?, to.1), flags)?;
+        // A rename between two links of one file leaves both.
+        if source.as_ref().map(|it| it.number) != target.as_ref().map(|it| it.number) {
+            let (mut inodes, is_exchange) = (self.inodes(), flags == libc::RENAME_EXCHANGE);
+            source.into_iter().for_each(|inode| inodes.moved(inode, from, Some(to)));
+            target
+                .into_iter()
+                .for_each(|inode| inodes.moved(inode, to, is_exchange.then_some(from)));
+        }
+        Ok(())
     }
 
     /// The disk, if it has room for more.
     fn disk_with_room(&self) -> io::Result<MutexGuard<'_, State>> {
         let disk = self.disk()?;
-        if disk.does.is_full { Err(system(libc::ENOSPC)) } else { Ok(disk) }
+        if disk.does.is_full { Err(DISK_FULL.into()) } else { Ok(disk) }
     }
 
     /// Creates a name and responds, unless a trigger holds or fails that.
@@ -231,7 +283,7 @@ impl Server {
         let mut options = OpenOptions::new();
         options.read(true).write(true).mode(mode).custom_flags(libc::O_TMPFILE);
         let file = options.open(path(&*self.inode(parent)?))?;
-        let attributes = self.register(file.try_clone()?)?;
+        let attributes = self.register(file.try_clone()?, None)?;
         self.known().unnamed.insert(attributes.ino.0);
         Ok((FileAttr { nlink: 1, ..attributes }, self.open_as(file, flags)))
     }
@@ -257,7 +309,7 @@ impl Server {
         }
         let end = offset.saturating_add(data.len() as u64);
         if disk.does.is_full && end > file.metadata()?.len() {
-            return Err(system(libc::ENOSPC));
+            return Err(DISK_FULL.into());
         }
         disk.log.write(&file, offset, data)?;
         Ok(data.len() as u32)
@@ -350,7 +402,11 @@ impl Filesystem for Server {
         _: u32,
         reply: ReplyEmpty,
     ) {
-        acknowledge(reply)(self.set_attribute(inode, name, Some((value, flags))));
+        match self.set_attribute(inode, name, Some((value, flags))) {
+            // A file has little room for attributes, however much space is free.
+            Err(error) if error.raw_os_error() == Some(libc::ENOSPC) => reply.error(error.into()),
+            result => acknowledge(reply)(result),
+        }
     }
 
     fn removexattr(&self, _: &Request, inode: INodeNo, name: &OsStr, reply: ReplyEmpty) {
@@ -370,13 +426,8 @@ impl Filesystem for Server {
     }
 
     fn forget(&self, _: &Request, inode: INodeNo, times: u64) {
-        let mut known = self.known();
-        if let Some((_, count)) = known.inodes.get_mut(&inode.0) {
-            *count = count.saturating_sub(times);
-            if *count == 0 {
-                known.inodes.remove(&inode.0);
-                known.unnamed.remove(&inode.0);
-            }
+        if self.inodes().forget(inode, times) {
+            self.known().unnamed.remove(&inode.0);
         }
     }
 
@@ -503,8 +554,7 @@ impl Filesystem for Server {
 
     fn unlink(&self, request: &Request, parent: INodeNo, name: &OsStr, reply: ReplyEmpty) {
         let (watched, name) = (self.watched_path(self.inode(parent), Some(name)), name.to_owned());
-        let remove =
-            move |server: &Self| server.disk()?.log.remove((&*server.inode(parent)?, &name));
+        let remove = move |server: &Self| server.remove_name((parent, &name));
         self.intercept(request, FileOperation::Unlink, watched, remove, acknowledge(reply));
     }
 
@@ -525,8 +575,7 @@ impl Filesystem for Server {
         let watched = self.watched_path(self.inode(new_parent), Some(new_name));
         let (name, new_name) = (name.to_owned(), new_name.to_owned());
         let rename = move |server: &Self| {
-            let (from, to) = (server.inode(parent)?, server.inode(new_parent)?);
-            server.disk()?.log.rename((&from, &name), (&to, &new_name), flags.bits())
+            server.change_name((parent, &name), (new_parent, &new_name), flags.bits())
         };
         self.intercept(request, FileOperation::Rename, watched, rename, acknowledge(reply));
     }

@@ -1,6 +1,6 @@
 //! Extended attributes, which no power failure loses.
 
-use super::{Server, path};
+use super::{Server, errno_for_node, path};
 use fuser::{INodeNo, ReplyXattr};
 use rustix::fs::{XattrFlags, getxattr, listxattr, removexattr, setxattr};
 use rustix::io::Errno;
@@ -48,7 +48,7 @@ impl Server {
             Ok(bytes) if size == 0 => reply.size(bytes.len() as u32),
             Ok(bytes) if bytes.len() <= size as usize => reply.data(&bytes),
             Ok(_) => reply.error(fuser::Errno::ERANGE),
-            Err(error) => reply.error(error.into()),
+            Err(error) => reply.error(errno_for_node(error)),
         }
     }
 

@@ -1,7 +1,7 @@
 //! File operations as events. One that fires a trigger is held on a thread of its own, so that the
 //! node's other operations go on: that widens a window of microseconds to milliseconds.
 
-use super::{Server, UNPLUGGED, system};
+use super::{DISK_FULL, Server, UNPLUGGED, system};
 use crate::disk::NODE_FILE;
 use crate::disk::log::REMOVED;
 use crate::sys::is_own_thread;
@@ -79,8 +79,10 @@ impl Server {
                 Release::Abandon => Err(system(UNPLUGGED)),
                 _ => perform(server, release == Release::Fail),
             };
-            let error = result.as_ref().err().and_then(io::Error::raw_os_error);
-            if release == Release::Proceed && matches!(error, Some(UNPLUGGED | libc::ENOSPC)) {
+            let is_of_disk = |error: &io::Error| {
+                error.raw_os_error() == Some(UNPLUGGED) || error.kind() == DISK_FULL
+            };
+            if release == Release::Proceed && result.as_ref().is_err_and(is_of_disk) {
                 watch.hub.operation_fails(watch.node, &event(false));
             }
             match (result.is_ok() && FileOperation::ALL.contains(&operation))
