@@ -2,6 +2,7 @@
 
 mod antithesis;
 mod assertions;
+mod clocks;
 mod exec;
 mod leftovers;
 mod logs;

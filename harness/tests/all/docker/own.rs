@@ -83,9 +83,6 @@ fn a_server_in_another_language_is_on_trial_in_containers() {
     let run = "run --faults kill-all --fault-interval 1s --ask fixed --keys 20 --clients 3";
     let (code, text) = tribunal(folder.path(), &words(&format!("{run} {UNTIL_VIOLATION}")));
     assert_eq!(code, 1, "{text}");
-    let (_, text) =
-        tribunal(folder.path(), &["run", "--faults", "clock-rate-one", "--time=2s", "--clients=1"]);
-    assert!(text.contains("waits until an absolute time"), "{text}");
 
     // What a former run has written to services is there, and is held against nobody.
     let services = ["a", "b", "c"].iter().enumerate().map(|(at, name)| {

@@ -59,6 +59,9 @@ pub const LOSES_POWER: &str = "TRIBUNAL_LOSES_POWER";
 /// begun: see [`await_disk`].
 pub const DISK_COMES: &str = "TRIBUNAL_DISK_COMES";
 
+/// Set for a container whose controller wants to intercept the calls that concern its clocks.
+pub const HAS_CLOCK_FAULTS: &str = "TRIBUNAL_HAS_CLOCK_FAULTS";
+
 /// What a disk that can fail is called in the table of mounts.
 pub const DISK_SOURCE: &str = "tribunal";
 

@@ -46,9 +46,11 @@ mod warden;
 
 pub(crate) use unnamed_files::UNNAMED_PREFIX;
 
+pub use deadlines::untranslated_waits;
 pub(crate) use family::{open_process, thread_directory};
-pub use handover::report_syncs;
-pub use handover::{accept_syncs, note_container_command};
+pub use handover::{
+    ClockHandover, accept_calls, note_container_command, report_calls, report_syncs,
+};
 pub(crate) use syncs::SyncTarget;
 pub use syncs::may_have_missed_syncs;
 pub(crate) use warden::follow;
@@ -135,6 +137,8 @@ struct State {
     followed: u64,
     /// A kind of call whose absolute deadline the kernel has measured by the true clock.
     untranslated: Option<&'static str>,
+    /// Whether the calls of any start have reached a warden.
+    has_warden: bool,
     /// Why a program of the node does not have these clocks.
     lost: Option<String>,
 }
@@ -168,7 +172,7 @@ impl NodeClocks {
     /// The node is about to be started: what was made of its clocks is over, what is asked is not.
     pub fn begin(&self) {
         let mut state = self.state();
-        *state = State { asked: state.asked, ..State::default() };
+        *state = State { asked: state.asked, has_warden: state.has_warden, ..State::default() };
         state.set_now();
     }
 
@@ -192,6 +196,13 @@ impl NodeClocks {
         let clocks = Memory::of(&Process::new(pid).ok()?.folder, &layout).ok()?.settings().ok()?;
         let clock = [sys::MONOTONIC, sys::WALL][which as usize];
         Some(clocks.map_or(0, |clocks| clocks[which as usize].wants_ahead_ns(sys::now_ns(clock))))
+    }
+
+    /// To be called after a container's clocks were set: its filter may have been refused.
+    pub fn note_missing_warden(&self) {
+        if !self.state().has_warden {
+            deadlines::note_untranslated("containers whose system calls could not be intercepted");
+        }
     }
 
     /// What there is to be said about how the node reads its clocks.

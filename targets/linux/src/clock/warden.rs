@@ -14,7 +14,7 @@
 //! One warden goes with each start of a node, and hears all processes that come from it. It ends
 //! with the last of them. Should it end before, with this program, the nodes end too.
 
-use super::deadlines::{Untranslated, Waits, has_deadline};
+use super::deadlines::{Untranslated, Waits, has_deadline, note_untranslated};
 use super::family::Process;
 use super::filter::{STARTUP_CALLS, SYS_OPEN, filter};
 use super::memory::{Layout, Memory};
@@ -62,7 +62,9 @@ pub(super) fn serve(stream: &UnixStream, clocks: Option<Arc<NodeClocks>>, disks:
             if !cfg!(any(target_arch = "x86_64", target_arch = "aarch64")) {
                 syncs::note_missed();
             }
-            Warden { clocks: clocks.unwrap_or_default(), disks, listener: listener.into() }.watch();
+            let clocks = clocks.unwrap_or_default();
+            clocks.state().has_warden = true;
+            Warden { clocks, disks, listener: listener.into() }.watch();
         }
         _ if disks.is_empty() => {}
         _ => syncs::note_missed(),
@@ -107,6 +109,7 @@ impl Warden {
                     let begun = waits.begin(self.listener(), call, clocks.as_ref());
                     if let Err(Untranslated(name)) = begun {
                         self.clocks.state().untranslated = Some(name);
+                        note_untranslated(name);
                     }
                 }
                 Ok(Some(call)) => calls::answer(self.listener(), &call, self.tell_time(&call)),

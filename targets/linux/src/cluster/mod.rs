@@ -379,9 +379,7 @@ impl RealCluster {
     /// notices who asks the kernel for the time by himself. To be called before the first start;
     /// otherwise a node has its clocks a moment after it was started, and its children may not.
     pub fn follow_clocks(&mut self) {
-        for node in &mut self.nodes {
-            node.follow_clocks();
-        }
+        at_once(self.nodes.iter_mut().collect(), |node| node.follow_clocks());
     }
 
     /// Lets the members of the cluster be changed, as this system wants to be asked.

@@ -26,7 +26,7 @@ use targets_core::links::NodeId;
 use targets_core::persistence::Survivors;
 use targets_core::protocol::Note;
 use targets_core::threads;
-use targets_linux::clock::{NodeClocks, Which, accept_syncs};
+use targets_linux::clock::{NodeClocks, Which, accept_calls};
 use targets_linux::cluster::log::Copying;
 use targets_linux::cluster::output::{NewsDesk, read_status};
 use targets_linux::cluster::process::{NO_DISKS, Place, empty};
@@ -68,7 +68,8 @@ pub(crate) struct Container {
     origin: Origin,
     /// Its first process when it was started last.
     pid: i32,
-    clocks: NodeClocks,
+    clocks: Arc<NodeClocks>,
+    follows_clocks: bool,
     /// Each with the directory that it is mounted on.
     disks: Vec<(String, NodeDisk)>,
     log: Option<Copying>,
@@ -136,7 +137,8 @@ impl Container {
             wanted: Wanted::BeDead,
             origin,
             pid: 0,
-            clocks: NodeClocks::default(),
+            clocks: Arc::default(),
+            follows_clocks: false,
             disks: Vec::new(),
             log: None,
         }
@@ -268,16 +270,18 @@ impl Place for Container {
         threads::spawn("exit", move || sender.send(waiting.exit_code()));
         self.exit = Some(exit);
         self.pid = self.state().pid;
-        accept_syncs(
+        // While it still waits for us, so that the warden is not needed at the same time.
+        self.clocks.begin();
+        let applied = self.clocks.apply(self.pid);
+        applied.map_err(|error| self.failed("set the clock of", &error))?;
+        accept_calls(
             self.pid,
+            self.follows_clocks.then(|| Arc::clone(&self.clocks)),
             self.disks.iter().map(|(at, disk)| disk.sync_target(at.as_ref())).collect(),
         );
         // The node waits for them.
         let mounted = self.disks.iter_mut().try_for_each(|(at, disk)| disk.mount_in(self.pid, at));
         mounted.map_err(|error| self.failed("mount the disk of", &error))?;
-        self.clocks.begin();
-        let applied = self.clocks.apply(self.pid);
-        applied.map_err(|error| self.failed("set the clock of", &error))?;
         Ok(ProcessSeen::Started { pid: self.pid })
     }
 
@@ -444,7 +448,23 @@ impl Place for Container {
             return Err(EnvironmentError::Unsupported { what: "setting a clock", reason });
         }
         let set = self.clocks.set(which, clock, self.exit.as_ref().map(|_| self.pid));
+        if *clock != Clock::default() {
+            self.clocks.note_missing_warden();
+        }
         set.map_err(|error| self.failed("set the clock of", &error))
+    }
+
+    fn follow_clocks(&mut self) {
+        // If this fails, the container sends no filter, and the run lists that as not tested.
+        self.follows_clocks = match self.origin {
+            Origin::Own(_) => {
+                self.recreate("follow the clocks of", |it| it.has_clock_faults = true).is_ok()
+            }
+            Origin::TemporaryService(_) => ContainerView::of(&self.engine, &self.container)
+                .and_then(|container| gate::announce_controller(&container))
+                .is_ok(),
+            Origin::Service => false,
+        };
     }
 
     fn clock_ahead_ns(&self, which: Which) -> Option<i64> {

@@ -59,11 +59,6 @@ impl Deployment for &'static Prepared {
         }
     }
 
-    fn translates_deadlines(&self) -> bool {
-        // The engine starts a container's first process, so no filter of ours is on it.
-        false
-    }
-
     fn build(&self, spec: ClusterSpec) -> Result<RealCluster, ClusterError> {
         let desk = spec.begin()?;
         let sandboxes = (0..usize::from(spec.nodes)).map(|node| self.namespace(node));
@@ -81,6 +76,7 @@ impl Deployment for &'static Prepared {
             images: spec.node_specs.get(usize::from(node.0)).cloned().unwrap_or_default(),
             hosts: hosts.clone(),
             has_disk: false,
+            has_clock_faults: false,
             settings: NodeSettings::new(),
         };
         let containers = at_once(spec.node_ids().map(recipe).collect(), |recipe| {
@@ -141,10 +137,6 @@ impl Deployment for &'static Services {
         };
         let (clock, disk) = (clock.map_or(Ok(()), Err), disk.map_or(Ok(()), Err));
         Capabilities { clock, disk, pace: Err(NO_PACE.to_owned()), ..Capabilities::ALL }
-    }
-
-    fn translates_deadlines(&self) -> bool {
-        false
     }
 
     fn runs_commands(&self) -> bool {

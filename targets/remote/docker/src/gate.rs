@@ -1,9 +1,9 @@
-//! The gate: the first program of a service whose volumes can fail. The engine cannot start a
-//! container paused, so the gate waits until the controller has mounted the disks, and then becomes
-//! the service's own command.
+//! The gate: the first program of a service whose volumes can fail, or whose clocks can be skewed.
+//! The engine cannot start a container paused, so the gate waits until the controller has mounted
+//! the disks, lets it intercept system calls, and then becomes the service's own command.
 //!
 //! ```text
-//!   /.tribunal --gate VOLUME... -- COMMAND...
+//!   /.tribunal --gate [--clocks] VOLUME... -- COMMAND...
 //! ```
 //!
 //! It lets the service pass until the controller closes it, so that Compose can start the project.
@@ -18,7 +18,7 @@ use std::path::Path;
 use std::process::Command;
 use std::time::{Duration, Instant};
 use targets_core::node::DISK_SOURCE;
-use targets_linux::clock::report_syncs;
+use targets_linux::clock::{ClockHandover, report_calls};
 
 /// Where a service has this program, and the directory that says whether the gate is closed.
 pub const PROGRAM: &str = "/.tribunal";
@@ -26,14 +26,26 @@ pub const PROGRAM: &str = "/.tribunal";
 pub const DIRECTORY: &str = "/.tribunal-gate";
 /// The first argument that makes this program the gate.
 pub const FLAG: &str = "--gate";
+/// The argument after [`FLAG`] in a run with clock faults.
+pub const CLOCKS_FLAG: &str = "--clocks";
 
 const CLOSED: &str = "closed";
+const HAS_CONTROLLER: &str = "has-controller";
 const DISKS_WITHIN: Duration = Duration::from_secs(60);
 
 /// Makes the next starts of a container wait for its disks.
 pub(super) fn close(container: &ContainerView) -> io::Result<()> {
+    create_marker(container, CLOSED)
+}
+
+/// Makes the next starts of a container wait until they have the node's clocks.
+pub(super) fn announce_controller(container: &ContainerView) -> io::Result<()> {
+    create_marker(container, HAS_CONTROLLER)
+}
+
+fn create_marker(container: &ContainerView, name: &str) -> io::Result<()> {
     let flags = OFlag::O_CREAT | OFlag::O_WRONLY | OFlag::O_NOFOLLOW | OFlag::O_CLOEXEC;
-    Ok(openat(container.open_directory(DIRECTORY)?, CLOSED, flags, Mode::S_IRUSR).map(drop)?)
+    Ok(openat(container.open_directory(DIRECTORY)?, name, flags, Mode::S_IRUSR).map(drop)?)
 }
 
 /// Becomes the command among the arguments after [`FLAG`]. Returns only if that fails.
@@ -41,6 +53,10 @@ pub fn pass(arguments: &[OsString]) -> io::Error {
     let mut parts = arguments.splitn(2, |word| word == "--");
     let (Some(volumes), Some([program, arguments @ ..])) = (parts.next(), parts.next()) else {
         return io::Error::other("expected volumes, --, and a command");
+    };
+    let (has_clocks, volumes) = match volumes {
+        [flag, volumes @ ..] if flag == CLOCKS_FLAG => (true, volumes),
+        _ => (false, volumes),
     };
     // A working directory on a volume would stay below the disk that is mounted over it.
     let directory = std::env::current_dir().unwrap_or_else(|_| "/".into());
@@ -51,7 +67,14 @@ pub fn pass(arguments: &[OsString]) -> io::Error {
         }
         std::thread::sleep(Duration::from_millis(5));
     }
-    report_syncs();
+    let clocks = match has_clocks {
+        true if Path::new(DIRECTORY).join(HAS_CONTROLLER).exists() => {
+            ClockHandover::AwaitController
+        }
+        true => ClockHandover::UseStandIn,
+        false => ClockHandover::None,
+    };
+    report_calls(!volumes.is_empty() && volumes.iter().all(has_disk), clocks);
     Command::new(program).args(arguments).current_dir(directory).exec()
 }
 

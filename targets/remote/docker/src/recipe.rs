@@ -7,7 +7,7 @@ use super::{Own, Prepared, RUN_LABEL, extend, mount};
 use serde_json::{Value, json};
 use std::path::{Path, PathBuf};
 use targets_core::links::NodeId;
-use targets_core::node::{DISK_COMES, LOSES_POWER};
+use targets_core::node::{DISK_COMES, HAS_CLOCK_FAULTS, LOSES_POWER};
 use targets_core::node_settings::{NodeSettings, SETTINGS_VARIABLE, UPGRADED, settings_variable};
 use targets_linux::cluster::NodeSpec;
 use targets_linux::cluster::names::NameFile;
@@ -27,6 +27,7 @@ pub(super) struct Recipe {
     pub(super) images: NodeSpec,
     pub(super) hosts: Option<NameFile>,
     pub(super) has_disk: bool,
+    pub(super) has_clock_faults: bool,
     pub(super) settings: NodeSettings,
 }
 
@@ -62,7 +63,11 @@ impl Recipe {
         let [shared, inside] = [&self.directory, Path::new(FOLDER_INSIDE)]
             .map(|it| it.with_file_name(SHARED_DIRECTORY));
         mounts.extend(shared.is_dir().then(|| mount(&shared, &inside, false)));
-        let switches = [(LOSES_POWER, self.has_disk), (DISK_COMES, self.has_disk)];
+        let switches = [
+            (LOSES_POWER, self.has_disk),
+            (DISK_COMES, self.has_disk),
+            (HAS_CLOCK_FAULTS, self.has_clock_faults),
+        ];
         let mut environment: Vec<_> =
             switches.iter().filter(|it| it.1).map(|it| format!("{}=1", it.0)).collect();
         environment.extend(
