@@ -66,8 +66,9 @@ fn database_file(args: &InitArgs, flags: &InitFlags) -> Result<String, Failure> 
     let client = flags.client.and_then(|it| compose::usual_client_table(it, &port));
     let client = client.unwrap_or_else(|| registers::client_tables(args.client, &port));
     let quoted = |text: &str| toml::Value::from(text).to_string();
+    let test = test_table(nodes.trim() != "1");
     Ok(format!(
-        "[system]\nname  = {}\nnodes = {nodes}\nstart = {}\n\n{client}\n{TEST}",
+        "[system]\nname  = {}\nnodes = {nodes}\nstart = {}\n\n{client}\n{test}",
         quoted(&name),
         quoted(&start),
     ))
@@ -89,13 +90,19 @@ fn answered(question: &str, given: Option<&str>, default: &str) -> Result<String
     Ok(if line.is_empty() { default.to_owned() } else { line.to_owned() })
 }
 
-const TEST: &str = r#"# For a consensus system: a connected majority has to serve while the other nodes are away.
+/// The end of a database's file. One node has no links to partition.
+fn test_table(has_several_nodes: bool) -> String {
+    let partition = if has_several_nodes { "\"partition\", " } else { "" };
+    format!(
+        r#"# For a consensus system: a connected majority has to serve while the other nodes are away.
 # [checks]
 # majority = true
 
 # Default flags for `tribunal run`; the command line overrides them.
 [test]
-faults = ["partition", "kill", "pause"]
+faults = [{partition}"kill", "pause", "clock"]
 time   = "60s"
 rate   = 500
-"#;
+"#
+    )
+}

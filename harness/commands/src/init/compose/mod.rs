@@ -25,6 +25,11 @@ use std::path::Path;
 
 const OTHER_LISTING: &str = "./list-effects";
 
+const DATABASE_TEST: &str = r#"# Clock skew needs a project that the run starts, so stop yours first.
+[test]
+faults = ["mixed", "clock"]
+"#;
+
 pub(super) fn system_file(
     args: &InitArgs,
     flags: &InitFlags,
@@ -117,12 +122,13 @@ fn describe(
         if let Some(variable) = login.password {
             say(&format!("before a run, export the password as {variable}; it is not copied"));
         }
-        return Ok(format!("{text}\n{table}"));
+        return Ok(format!("{text}\n{table}\n{DATABASE_TEST}"));
     }
     let database = layout.database;
     let is_store = database.name == entry.name && flags.database.is_none() && !flags.service;
     if is_store && !layout::serves_http(entry, port.parse().ok(), services) {
-        return Ok(format!("{text}\n{}", super::registers::client_tables(args.client, &port)));
+        let tables = super::registers::client_tables(args.client, &port);
+        return Ok(format!("{text}\n{tables}\n{DATABASE_TEST}"));
     }
     tell("effects are listed on", &database.name, "--database SERVICE");
     let listing = match kind_of(database) {
