@@ -10,7 +10,7 @@ use harness_store::log_excerpts::log_end;
 use std::net::SocketAddr;
 use std::path::Path;
 use std::sync::Arc;
-use targets::external::greeting::await_answers;
+use targets::external::greeting::await_answers_unless;
 use targets_core::remote_client::ClientOptions;
 use targets_core::system::ClientSeat;
 
@@ -19,11 +19,17 @@ use targets_core::system::ClientSeat;
 ///
 /// # Errors
 /// The node that does not, with what came instead.
-pub fn greet(case: &TestCase, addresses: &Arc<[SocketAddr]>, log: &Path) -> Result<(), Failure> {
+pub fn greet(
+    case: &TestCase,
+    addresses: &Arc<[SocketAddr]>,
+    log: &Path,
+    interrupted: &dyn Fn() -> bool,
+) -> Result<(), Failure> {
     let interface = case.client_interface();
     let options = ClientOptions { op_timeout: case.spec.op_timeout, ..Default::default() };
     let seat = ClientSeat { interface, addresses, options, log, tap: None };
-    let silence = await_answers(case.target.system, seat, case.initial_client_nodes());
+    let nodes = case.initial_client_nodes();
+    let silence = await_answers_unless(case.target.system, seat, nodes, Some(interrupted));
     let Some(silence) = silence.map_err(Failure::SetUp)? else {
         return Ok(());
     };

@@ -48,7 +48,7 @@ pub mod greeting {
         addresses: &Arc<[SocketAddr]>,
         log: &Path,
     ) -> Result<(), Failure> {
-        harness_run::greeting::greet(&request.to_case(), addresses, log)
+        harness_run::greeting::greet(&request.to_case(), addresses, log, &|| false)
     }
 }
 

@@ -75,11 +75,22 @@ pub fn await_answers(
     seat: ClientSeat<'_>,
     nodes: u8,
 ) -> Result<Option<Silence>, String> {
+    await_answers_unless(system, seat, nodes, None)
+}
+
+/// The same, but it gives up without an error as soon as the run is `interrupted`.
+#[doc(hidden)]
+pub fn await_answers_unless(
+    system: &dyn System,
+    seat: ClientSeat<'_>,
+    nodes: u8,
+    interrupted: Option<&dyn Fn() -> bool>,
+) -> Result<Option<Silence>, String> {
     let Some(op) = look(seat.interface) else { return Ok(None) };
     let tap = Tap::default();
     let mut clients = system.clients(&ClientSeat { tap: Some(&tap), ..seat }, 1)?;
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
-    Ok(runtime.map_err(|error| error.to_string())?.block_on(async {
+    let answers = async {
         let deadline = Instant::now() + ANSWERS_WITHIN;
         let mut silent: Vec<NodeId> = (0..nodes).map(NodeId).collect();
         let mut served = false;
@@ -116,5 +127,21 @@ pub fn await_answers(
             }
             tokio::time::sleep(if is_rejection(&why) { REJECTION_PAUSE } else { ASK_EVERY }).await;
         }
+    };
+    Ok(runtime.map_err(|error| error.to_string())?.block_on(async {
+        // Simulated clients get no further timer, which would change their histories.
+        let Some(interrupted) = interrupted else { return answers.await };
+        tokio::select! {
+            silence = answers => silence,
+            () = until(interrupted) => None,
+        }
     }))
+}
+
+/// Waits for a condition that can only be polled.
+#[doc(hidden)]
+pub async fn until(condition: &dyn Fn() -> bool) {
+    while !condition() {
+        tokio::time::sleep(ASK_EVERY).await;
+    }
 }

@@ -118,11 +118,11 @@ fn talk(tried: &Tried, site: &Site) -> Result<Ending, Failure> {
         if begun.elapsed() > WAITS_IN_SILENCE && !explained.replace(true) {
             explain_wait(case, run);
         }
-        harness_case::backends::signals::is_pending_within(Duration::ZERO)
+        talk::is_interrupted()
     };
     let (Cluster { mut environment, addresses, network, .. }, steps) =
         cluster::start_with(case, run, &**deployment, tag, &|_| false, &explain)?;
-    if harness_case::backends::signals::is_pending_within(Duration::ZERO) {
+    if talk::is_interrupted() {
         return Ok(Ending::Interrupted);
     }
     say(&format!("all nodes are ready after {:.1} s", begun.elapsed().as_secs_f64()));
@@ -131,7 +131,8 @@ fn talk(tried: &Tried, site: &Site) -> Result<Ending, Failure> {
     for failed in steps.iter().flat_map(ClusterSteps::tear_down) {
         say(&format!("WARNING: {failed}"));
     }
-    ending
+    // What an interrupted conversation has found says nothing about the system.
+    if talk::is_interrupted() { Ok(Ending::Interrupted) } else { ending }
 }
 
 /// Asks every node, and then measures a failover.
@@ -159,7 +160,8 @@ fn examine(
     steps
         .iter()
         .try_for_each(|steps| queries::try_queries(case, clients.deployment, &steps.queries()))?;
-    let leader = steps.map(|steps| steps.await_leader(&|| false)).transpose()?.flatten();
+    let leader =
+        steps.map(|steps| steps.await_leader(&talk::is_interrupted)).transpose()?.flatten();
     say(&leader.map_or("\nno leader is known: leader faults need [leader]".to_owned(), |it| {
         format!("\nthe leader is {it}")
     }));
@@ -170,6 +172,9 @@ fn examine(
         clients.talk(|talk| talk.failover(victim))?;
         // Teardown steps may need it.
         let _ = environment.start(victim);
+    }
+    if talk::is_interrupted() {
+        return Ok(Ending::Interrupted);
     }
     let file = harness_config::terminal::shell::quoted(&case.spec.target);
     say(&format!("\nthe responses match the system file. To test it: tribunal run {file}"));

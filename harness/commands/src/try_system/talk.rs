@@ -51,6 +51,11 @@ const NEVER_WRITTEN: i64 = 999;
 /// The value of the keys that are scanned.
 const RANGE_VALUE: i64 = 77;
 
+/// Whether a signal waits. `try` holds them back, and ends in an orderly way.
+pub(super) fn is_interrupted() -> bool {
+    harness_case::backends::signals::is_pending_within(Duration::ZERO)
+}
+
 /// What is asked of every node: something that changes, and something that shows it.
 fn questions(interface: Interface, node: NodeId) -> Vec<Op> {
     let value = i64::from(node.0) + 1;
@@ -275,7 +280,7 @@ impl<'a> Talk<'a> {
                     None => FAILS_MAX,
                 });
             }
-            if begun.elapsed() >= patience {
+            if begun.elapsed() >= patience || is_interrupted() {
                 return NodeId(0);
             }
             std::thread::sleep(Duration::from_millis(50));
@@ -291,7 +296,15 @@ impl<'a> Talk<'a> {
     }
 
     fn ask(&mut self, node: NodeId, op: &Op) -> Outcome {
-        self.runtime.block_on(self.client.invoke(node, op))
+        self.runtime.block_on(async {
+            tokio::select! {
+                biased;
+                () = targets::external::greeting::until(&is_interrupted) => {
+                    Outcome::Info("interrupted".into())
+                }
+                outcome = self.client.invoke(node, op) => outcome,
+            }
+        })
     }
 
     /// Asks, shows what was said, and notes what is wrong with it. Gives the result, if there is
@@ -451,6 +464,9 @@ impl<'a> Talk<'a> {
         let ops = self.questions(NodeId(0));
         let Some(op) = ops.first() else { return };
         while begun.elapsed() < FAILOVER_MAX {
+            if is_interrupted() {
+                return;
+            }
             for node in (0..self.nodes).map(NodeId).filter(|node| *node != victim) {
                 if let Outcome::Ok(_) = self.ask(node, op) {
                     let seconds = begun.elapsed().as_secs_f64();
