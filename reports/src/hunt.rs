@@ -36,8 +36,10 @@ pub struct HuntPage {
     pub supports_known: bool,
     /// How much was tried, a sentence each.
     pub effort: Vec<String>,
-    /// Where the hunt tested less than was requested.
+    /// Problems that the user can mend.
     pub warnings: Vec<String>,
+    /// The warnings whose codes the user has accepted.
+    pub accepted_warnings: Vec<String>,
     /// The distinct findings.
     pub findings: Vec<FindingRow>,
     /// For each known finding, whether it still occurs, and the relative paths of its reports.

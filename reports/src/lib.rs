@@ -94,6 +94,8 @@ pub use inside::text::trace_text;
 pub use ladder::ladder;
 pub use logs::LogSampler;
 pub use page::{STYLE, STYLESHEET_NAME};
+#[doc(hidden)]
+pub use warnings::NOT_TESTED;
 pub use warnings::Warnings;
 
 use checkers_core::history::History;

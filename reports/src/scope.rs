@@ -9,6 +9,7 @@ use checkers_core::verdict::{Judgement, Verdict};
 use std::collections::BTreeMap;
 
 const CHECKS_MAX: usize = 20;
+const LIMITS_MAX: usize = 40;
 
 /// The label of the only figure of a check that the user has relaxed.
 const NOT_ENFORCED: &str = "(not enforced)";
@@ -33,6 +34,8 @@ impl Scope {
             text::bounded(&facts.workload, 60),
             text::duration(operations.end_ns)
         ));
+        let limits = facts.options.iter().filter(|(name, _)| name == crate::NOT_TESTED);
+        scope.untested.extend(limits.take(LIMITS_MAX).map(|(_, limit)| text::plain_long(limit)));
         if facts.is_of_a_run() {
             scope.add_faults(facts, cluster);
         }

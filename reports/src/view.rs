@@ -389,7 +389,7 @@ fn settings(facts: &RunFacts) -> Vec<Fact> {
         ]);
     }
     settings.push(Fact::new("Tribunal", text::plain(&facts.version)));
-    let options = facts.options.iter().take(FIGURES_MAX);
+    let options = facts.options.iter().filter(|it| it.0 != crate::NOT_TESTED).take(FIGURES_MAX);
     settings
         .extend(options.map(|(name, option)| Fact::new(&text::plain(name), text::plain(option))));
     settings

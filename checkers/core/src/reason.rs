@@ -107,6 +107,15 @@ reasons! {
     ModelFailed = "model-failed": "A model program crashed, hung or gave an unusable answer."
     LenientModel = "lenient-model": "A model program accepts deliberately changed results."
     KeptData = "kept-data": "Which data directories of an invalid run were kept as evidence."
+    ResourceShortage = "resource-shortage":
+        "Tribunal itself ran out of file descriptors, disk space or memory."
+    AbsoluteDeadlines = "absolute-deadlines":
+        "Some waits until an absolute time did not follow the clock faults of their node."
+    ChildExitUnknown = "child-exit-unknown": "The kernel did not report how a child process ended."
+    PodDeletion = "pod-deletion": "Deleting a pod erases data, or ignores its disruption budget."
+    ConditionIgnored = "condition-ignored": "The server ignores the condition of a write."
+    ExplorationGap = "exploration-gap": "An exploration lacks what one of its checks needs."
+    NotSaved = "not-saved": "A file of a run or a hunt could not be written."
 }
 
 impl Reason {
@@ -190,12 +199,22 @@ impl Reason {
             Self::StoppedEarly => {
                 "Restore the cluster with `tribunal heal`, and then use fewer or shorter faults."
             }
+            Self::ResourceShortage => {
+                "Raise the hard limit of open files (`ulimit -Hn`), or free memory or space in the \
+                 store, as the message says. Then repeat the run."
+            }
             _ => return None,
         })
     }
 
+    /// The reason that has this code.
+    #[doc(hidden)]
+    pub fn with_code(code: &str) -> Option<Self> {
+        Self::ALL.iter().copied().find(|reason| reason.code() == code)
+    }
+
     pub(crate) fn from_code(code: &str) -> Self {
-        Self::ALL.iter().copied().find(|reason| reason.code() == code).unwrap_or(Self::Other)
+        Self::with_code(code).unwrap_or(Self::Other)
     }
 }
 

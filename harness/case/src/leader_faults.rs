@@ -2,7 +2,7 @@
 //!
 //! | the system | in a group, such as `mixed` | named by `--faults` |
 //! |---|---|---|
-//! | a user's that has no way to find its leader | left out, with a note | refused |
+//! | a user's that has no way to find its leader | left out, and listed as not tested | refused |
 //! | any other | not observed if it found no leader | `unknown` if none of that name did |
 
 use crate::backends::not_injected;
@@ -39,7 +39,7 @@ pub fn leave_out(case: &mut TestCase) -> Result<Warnings, Failure> {
     }
     let names: Vec<&str> = left_out.iter().map(|entry| entry.name).collect();
     let text = not_injected(&why, &names);
-    let add = if named.is_empty() { Warnings::note } else { Warnings::warn };
+    let add = if named.is_empty() { Warnings::not_tested } else { Warnings::warn };
     // Nobody expects a service to have a leader.
     let is_expected = named.is_empty() && case.is_service();
     add(&mut said, Reason::NoLeader, (!is_expected).then_some(text));

@@ -91,6 +91,7 @@ fn test_table(config: &SystemConfig, file: &str) -> Result<PartialSpec, Failure>
             }
             (None | Some(false), _) if texts(value) == ["true"] => words.push(format!("--{name}")),
             (Some(false), _) if texts(value) == ["false"] => {}
+            (_, Value::Array(codes)) if name == "accept-warnings" && codes.is_empty() => {}
             (_, Value::Array(steps)) if name == "scenario" => {
                 let steps: Vec<String> = steps.iter().flat_map(texts).collect();
                 words.push(format!("--scenario={}", steps.join("\n")));

@@ -21,6 +21,7 @@ pub(super) fn dry_run(mut case: TestCase) -> Result<Ending, Failure> {
     let json = case.spec.json.then(|| "--json has no effect in a dry run".to_owned());
     warnings.warn(Reason::SettingIgnored, json);
     let services = case.environment.backend.preview_services(&case.spec, &mut warnings)?;
+    warnings.accept(&case.spec.accept_warnings);
     let (roster, client_nodes) = (case.roster(), case.client_nodes());
     let yes_or_no = |is_so: bool| if is_so { "yes" } else { "no" }.to_owned();
     let row = |(node, label): (NodeId, &targets_core::node_names::NodeLabel)| {

@@ -85,6 +85,7 @@ pub(super) fn search(
     let _lock = directory::lock(&path)?;
     let (mut journal, note) = settings.open(args, &path, new)?;
     settings.warnings.iter().for_each(|it| _ = journal.add_warning(Reason::SettingIgnored, it));
+    journal.accepted_codes.clone_from(&base.spec.accept_warnings);
     journal.set_known(&settings.known);
     let record_notes = corpus.as_ref().map(|it| it.read_findings(&mut journal)).unwrap_or_default();
     let notes = Vec::from_iter(note.into_iter().chain(record_notes));
@@ -133,7 +134,8 @@ pub(super) fn search(
     journal.incomplete = why.map(|why| format!("the hunt was stopped: {why}"));
     journal.is_unfinished = cancelled();
     if let Some(Err(why)) = corpus.as_ref().map(|it| it.write_findings(&journal)) {
-        journal.add_warning(Reason::Other, &format!("the record of findings was not saved: {why}"));
+        journal
+            .add_warning(Reason::NotSaved, &format!("the record of findings was not saved: {why}"));
     }
     let failure = failure.or(journal.write(&path).and_then(|()| journal.write_report(&path)).err());
     announce(&journal.text(&path));
@@ -246,7 +248,7 @@ fn identifying_flags(mut given: PartialSpec, is_in_memory: bool) -> Vec<String> 
     given.on = given.on.filter(|_| !is_in_memory);
     // Where a seed does not repeat a case, a resumed hunt may change its length.
     given.time = given.time.filter(|_| is_in_memory);
-    (given.seed, given.deny_warnings) = (None, None);
+    (given.seed, given.deny_warnings, given.accept_warnings) = (None, None, None);
     given.target.iter().cloned().chain(given.words()).collect()
 }
 

@@ -15,6 +15,7 @@ use targets_core::seed::Seed;
 /// A flag, a value that is not its default, and the modes that must report it. A mode is a command,
 /// an environment and a kind of system; `hunt+sim` stands for those that have both parts.
 const SETTINGS: &[(&str, &str, &str)] = &[
+    ("accept-warnings", "late-exit", ""),
     ("allow-missing-faults", "", ""),
     ("antithesis", "", "run suite hunt test"),
     ("ask", "round-robin", ""),
@@ -189,6 +190,7 @@ fn a_setting_of_a_simulated_run_changes_its_history_or_its_checks() {
         .iter()
         .filter(|it| it.0 != "on" && run(Some(word(it.0, it.1))).as_ref() == Some(&usual));
     let of_output = [
+        "accept-warnings",
         "allow-missing-faults",
         "check-budget",
         "deny-warnings",

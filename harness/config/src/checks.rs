@@ -28,8 +28,6 @@ audit=false
     send no requests that only collect evidence, such as the baseline
 first-start=false
     leave out the crash states before the first response
-child-exits=false
-    accept that the kernel has not reported how a child process ended
 fixture-recovery=false
     an explored test may need new module and session fixtures after a fault
 ignore-panic=REGEX
@@ -61,8 +59,8 @@ const OTHER_KEYS: [&str; 11] = [
 /// Whether a system has to recover from a crash during its first start.
 pub const FIRST_START: &str = "first-start";
 
-/// Whether a run is `unknown` if the exit status of a child process was lost.
-pub const CHILD_EXITS: &str = "child-exits";
+/// Released files have this key. It has no effect: a lost exit status never fails a run.
+const CHILD_EXITS: &str = "child-exits";
 
 /// Whether an explored test has to pass again with the fixtures that outlive it.
 pub const FIXTURE_RECOVERY: &str = "fixture-recovery";
@@ -227,10 +225,8 @@ impl Checks {
                 let is_meant = |name: &&str| {
                     key == "all" || key == *name || (key, *name) == ("progress", "recovery")
                 };
-                for name in NAMES
-                    .into_iter()
-                    .chain([FIRST_START, CHILD_EXITS, FIXTURE_RECOVERY])
-                    .filter(is_meant)
+                for name in
+                    NAMES.into_iter().chain([FIRST_START, FIXTURE_RECOVERY]).filter(is_meant)
                 {
                     self.relaxed.retain(|relaxed| *relaxed != name);
                     self.relaxed.extend((!is_on).then_some(name));

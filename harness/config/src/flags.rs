@@ -231,6 +231,7 @@ impl CaseSpec {
             ("antithesis", switch(self.antithesis)),
             ("check-budget", millis(Some(self.check_budget))),
             ("deny-warnings", switch(self.deny_warnings)),
+            ("accept-warnings", each(self.accept_warnings.iter().map(|it| it.code()))),
             ("coverage", switch(self.coverage)),
             ("mark-values", switch(self.mark_values)),
             ("keep-data", switch(self.keep_data)),

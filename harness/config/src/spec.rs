@@ -4,10 +4,11 @@ use super::branch::Branch;
 use super::checks::{self, CheckSetting};
 use super::values::{
     AttemptMode, Baseline, Fabric, StopOn, clients, count_range, duration, mix, node_count,
-    size_range, us_range,
+    size_range, us_range, warning_code,
 };
 use crate::exit::Failure;
 use crate::terminal::Progress;
+use checkers_core::reason::Reason;
 use clap::{Args, FromArgMatches};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -222,6 +223,11 @@ settings! {
     /// Exit with code 2 if a valid run has warnings, such as dropped or shortened faults
     #[arg(long, help_heading = "Checking")]
     deny_warnings: bool,
+    /// Let --deny-warnings pass the warnings with these codes, separated by commas
+    #[arg(long, value_delimiter = ',', value_parser = warning_code, value_name = "CODES")]
+    #[arg(help_heading = "Checking")]
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    accept_warnings: Vec<Reason>,
     /// Time limit for the checkers
     #[arg(long, default_value = "5m", value_parser = duration, value_name = "DURATION")]
     #[arg(help_heading = "Checking")]
@@ -279,6 +285,7 @@ impl CaseSpec {
             check_budget,
             coverage,
             deny_warnings,
+            accept_warnings: Vec::new(),
             keep_data,
             store,
             progress,
@@ -334,6 +341,9 @@ impl PartialSpec {
             own.splice(0..0, others.drain(..));
         }
         if let (Some(own), Some(others)) = (&mut self.checks, &mut lower.checks) {
+            own.splice(0..0, others.drain(..));
+        }
+        if let (Some(own), Some(others)) = (&mut self.accept_warnings, &mut lower.accept_warnings) {
             own.splice(0..0, others.drain(..));
         }
         if let (Some(own), Some(others)) = (&mut self.branch, &mut lower.branch) {

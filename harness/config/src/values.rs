@@ -1,5 +1,7 @@
 //! What several commands take on their lines: the store, durations, and choices from a few words.
 
+use crate::terminal::suggest;
+use checkers_core::reason::Reason;
 use clap::{Args, ValueEnum};
 use serde::{Deserialize, Serialize};
 use std::ops::RangeInclusive;
@@ -13,6 +15,14 @@ pub struct StoreArgs {
     /// Directory of stored runs
     #[arg(long, default_value = "store", env = "TRIBUNAL_STORE", value_name = "DIR")]
     pub store: PathBuf,
+}
+
+/// A value of `--accept-warnings`.
+pub(crate) fn warning_code(code: &str) -> Result<Reason, String> {
+    Reason::with_code(code.trim()).ok_or_else(|| {
+        let known = Reason::ALL.iter().map(|reason| reason.code());
+        suggest::unknown("code", code, known, "docs/reference/reasons.md")
+    })
 }
 
 /// What ends a run early.

@@ -59,6 +59,7 @@ impl Supervisor {
         if spec.json && spec.command != UP_COMMAND {
             command.stdout(io::stderr());
         }
+        targets_linux::descriptor_limit::restore_for(&mut command);
         command.envs(spec.baseline.map(|_| ("TRIBUNAL_EXPLORING", "1")));
         // An exploration stores what its runs print, and only `exec.log` has its secrets masked.
         if spec.attempt.is_some() {

@@ -62,6 +62,7 @@ pub fn start_with(
     interrupted: &dyn Fn() -> bool,
 ) -> Result<(Cluster, Option<ClusterSteps>), Failure> {
     check_support(case, deployment)?;
+    targets_linux::descriptor_limit::raise();
     let program = std::env::current_exe().map_err(|error| {
         Failure::SetUp(format!("cannot determine the path of this executable: {error}"))
     })?;

@@ -97,6 +97,7 @@ pub(crate) fn command_in(directory: &Path, words: &[String]) -> io::Result<Comma
     let mut command =
         Command::new(if program.contains('/') { directory.join(program) } else { program.into() });
     command.args(arguments).current_dir(directory);
+    targets_linux::descriptor_limit::restore_for(&mut command);
     Ok(command)
 }
 

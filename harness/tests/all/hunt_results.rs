@@ -170,7 +170,13 @@ fn stop_on_overrides_keep_going_and_warnings_are_denied_on_both_sides() {
     let directory = tempfile::tempdir().unwrap();
     let hunt = "hunt raft --seeds 99 --run-time 3s --keep-going --stop-on violation";
     expect(directory.path(), &format!("{hunt} --bug stale-read"), 1, "INVALID: 1 finding");
-    for (flags, code) in [("--", 0), ("--deny-warnings --", 2), ("-- --deny-warnings", 2)] {
+    for (flags, code) in [
+        ("--", 0),
+        ("--deny-warnings --", 2),
+        ("-- --deny-warnings", 2),
+        ("--deny-warnings -- --accept-warnings setting-ignored", 0),
+        ("--deny-warnings -- --accept-warnings late-exit", 2),
+    ] {
         let hunt = format!("hunt raft --seeds 3 --run-time 5s --faults none {flags} --json");
         expect(directory.path(), &hunt, code, "--json has no effect");
     }

@@ -64,8 +64,7 @@ fn a_group_leaves_out_the_leader_faults_of_a_users_system() {
     if require_python_servers() {
         let (code, text) = trial("correct", HTTP, &["--faults", "pause", "--deny-warnings"]);
         assert_eq!(code, 0, "{text}");
-        let note =
-            "NOTE: the leader of mykv is not known\nnot injected for that reason: pause-leader";
+        let note = "NOT TESTED: the leader of mykv is not known\nnot injected for that reason: pause-leader";
         assert!(text.contains(note) && text.contains("leader changes: unknown"), "{text}");
     }
 }

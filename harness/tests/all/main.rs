@@ -54,6 +54,7 @@ mod slow {
     mod kubernetes_mock;
     mod leader_faults;
     mod libraries;
+    mod limits;
     mod logins;
     mod maelstrom;
     mod maelstrom_responses;

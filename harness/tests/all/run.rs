@@ -241,7 +241,7 @@ fn without_namespaces_runs_fall_back_to_loopback_and_say_so_loudly() {
     };
     let (code, out) = with_faults("mixed --seed 3");
     assert_eq!(code, 0, "{out}");
-    assert!(out.contains("WARNING: only kill and pause faults are available"), "{out}");
+    assert!(out.contains("NOT TESTED: only kill and pause faults are available"), "{out}");
     assert!(out.contains("not injected for that reason: partition-halves"), "{out}");
     let (code, out) = with_faults("partition");
     assert_eq!(code, 3, "nothing that was asked for can be had: {out}");

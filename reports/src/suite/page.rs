@@ -2,9 +2,9 @@
 
 use super::trend::Trend;
 use super::{Outcome, SuiteFacts, SuiteResults, TestDetails, TestFacts};
-use crate::ReportError;
 use crate::tested::{TestedNode, origin_label};
 use crate::text::without_controls;
+use crate::{ReportError, Warnings};
 use askama::Template;
 
 /// The file `index.css`. Servers that show artefacts may forbid styles inside pages.
@@ -27,8 +27,9 @@ struct Row<'a> {
     test: &'a TestFacts,
     details: TestDetails,
     link: Option<String>,
-    warnings: Vec<&'a str>,
-    notes: Vec<&'a str>,
+    /// Each with its code.
+    warnings: Vec<String>,
+    statements: Warnings,
     /// How the test ended before this result, oldest first.
     earlier: Vec<(&'a str, Outcome)>,
 }
@@ -63,12 +64,11 @@ impl<'a> Row<'a> {
         );
         // The last of them is the kept result itself.
         earlier.pop_if(|_| details.is_kept);
-        let [warnings, notes] = ["warning", "note"].map(|label| {
-            results.labelled(test).into_iter().filter(|it| it.0 == label).map(|it| it.1).collect()
-        });
+        let statements = results.warnings.get(&test.number).cloned().unwrap_or_default();
+        let warnings = statements.warnings.iter().map(|it| statements.with_code(it)).collect();
         let link =
             test.report.clone().or_else(|| test.error_log()).filter(|_| !details.lacks_files);
-        Self { test, details, link, warnings, notes, earlier }
+        Self { test, details, link, warnings, statements, earlier }
     }
 
     /// Findings explain a verdict, but neither an error nor a failure by `--deny-warnings`.

@@ -24,7 +24,7 @@ pub struct SuiteResults {
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct SharedWarning<'a> {
-    /// `warning` or `note`.
+    /// As in [`Warnings::labelled`].
     pub label: &'static str,
     /// What it says.
     pub text: &'a str,
@@ -145,9 +145,9 @@ impl SuiteResults {
 }
 
 impl SharedWarning<'_> {
-    /// Whether it is more than a note.
+    /// Whether `--deny-warnings` fails on it.
     pub fn is_warning(&self) -> bool {
-        self.label == "warning"
+        self.label == crate::warnings::WARNING
     }
 
     /// `a, b, c, d, e and 7 more`.
@@ -165,7 +165,8 @@ impl TestFacts {
     pub fn deny(&mut self, warnings: &Warnings) {
         if self.outcome == Outcome::Passed && !warnings.warnings.is_empty() {
             self.outcome = Outcome::Failed;
-            self.why = Some(format!("--deny-warnings: {}", warnings.warnings.join("; ")));
+            let denied = Vec::from_iter(warnings.warnings.iter().map(|it| warnings.with_code(it)));
+            self.why = Some(format!("--deny-warnings: {}", denied.join("; ")));
         }
     }
 }

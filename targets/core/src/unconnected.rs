@@ -11,6 +11,7 @@ const REST: Duration = Duration::from_millis(50);
 /// Why there is no connection. Nothing was sent. The answer takes a moment if the other end
 /// refuses.
 pub async fn unconnected(error: io::Error) -> &'static str {
+    crate::shortage::note(&error, "connecting a client");
     match error.kind() {
         io::ErrorKind::ConnectionRefused => {
             tokio::time::sleep(REST).await;

@@ -94,6 +94,7 @@ impl HealthCheck {
     fn run_script(&self) -> std::io::Result<Result<(), String>> {
         let mut command = Command::new("sh");
         command.args(["-c", &self.text]).current_dir(&self.directory).process_group(0);
+        targets_linux::descriptor_limit::restore_for(&mut command);
         let mut child =
             command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null()).spawn()?;
         let began = Instant::now();

@@ -164,6 +164,14 @@ fn diagnose() -> Ending {
             [finding.piece.name().to_owned(), finding.needed_for.to_owned(), state]
         })
         .chain(rows_beside)
+        // It starts a thread, so it comes after the attempts that fork.
+        .chain(std::iter::once_with(|| {
+            let state = match targets_linux::receives_process_events() {
+                true => "works",
+                false => "not available: runs list lost exits under \"Not tested\"",
+            };
+            ["process events", "seeing every crash of a child process", state].map(String::from)
+        }))
         .chain((!IS_X86_64).then(|| {
             let features = "slow-code, call events, --coverage, and --on sim for your own programs";
             ["x86-64", features, "not supported on this architecture"].map(String::from)

@@ -30,6 +30,7 @@ pub const SETTINGS: [&str; 26] = [
     "fabric",
     "checks",
     "deny_warnings",
+    "accept_warnings",
     "restart_crashed",
     "keep_data",
     "store",

@@ -297,7 +297,7 @@ impl Types {
             ("majority", switch, "If true, a connected majority of the nodes has to serve"),
             ("atomic-scans", switch, "If true, a scan has to read its keys at one instant"),
             ("first-start", switch, "If false, crash states leave out the first start"),
-            ("child-exits", switch, "If false, a lost exit status of a child is accepted"),
+            ("child-exits", switch, "Has no effect: a lost exit status is listed as not tested"),
             ("fixture-recovery", switch, "If false, an explored test may need new fixtures"),
             ("duplicates-within", text, "How long a complete listing of effects is watched"),
             ("converge-within", text, "How long nodes may lag after the faults are healed"),

@@ -84,6 +84,9 @@ impl Source<'_> {
                 .iter()
                 .map(|(key, item)| Ok(format!("--{name}={}={}", key.get_ref(), self.scalar(item)?)))
                 .collect(),
+            (_, DeValue::Array(codes)) if name == "accept-warnings" && codes.is_empty() => {
+                Ok(Vec::new())
+            }
             (Takes::Value, DeValue::Array(items)) => {
                 let items: Result<Vec<_>, _> = items.iter().map(|item| self.scalar(item)).collect();
                 let separator = if name == "scenario" { "; " } else { "," };

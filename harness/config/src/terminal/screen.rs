@@ -65,11 +65,18 @@ fn harmless_up_to(text: &str, chars_max: usize) -> String {
     inert::without_commands(&inert::without_controls(&shown)) + cut
 }
 
-/// Warnings and notes, each after an empty line.
+/// Warnings, limits and notes, each after an empty line.
 pub fn warnings(warnings: &Warnings) -> String {
-    let lines =
-        warnings.labelled().map(|(label, text)| format!("\n{}: {text}\n", label.to_uppercase()));
-    lines.collect()
+    let mut lines = String::new();
+    for (position, (label, text)) in warnings.labelled().enumerate() {
+        let _ = writeln!(lines, "\n{}: {text}", label.to_uppercase());
+        // The warnings that are not accepted come first.
+        if position < warnings.warnings.len() {
+            let code = warnings.code_of(text).code();
+            let _ = writeln!(lines, "  to accept this warning: accept-warnings = [\"{code}\"]");
+        }
+    }
+    lines
 }
 
 /// The first screen: seed, target, faults, store path, and the exact command to repeat the run.
@@ -111,6 +118,9 @@ pub fn opening_with(facts: &RunFacts, folder: &str, claim: &str, is_imposed: boo
     }
     if let Some(warning) = &facts.environment_warning {
         let _ = writeln!(text, "\nWARNING: {warning}");
+    }
+    for (_, limit) in facts.options.iter().filter(|(name, _)| name == reports::NOT_TESTED) {
+        let _ = writeln!(text, "\nNOT TESTED: {}", harmless_sentence(limit));
     }
     text
 }

@@ -198,7 +198,7 @@ pub(crate) fn conclude(case: &TestCase, run: &RunDir, verdict: &Verdict, warning
         "power failures were simulated".to_owned()
     };
     warnings.note(Reason::CrashStates, [format!("{tried} under --disk-model {model}")]);
-    warnings.note(Reason::DiskLimit, limits);
+    warnings.not_tested(Reason::DiskLimit, limits);
     if *verdict != Verdict::Valid {
         // Which of many random faults matters is for the shrinker to find out.
         let is_scripted = case.plan.is_empty() && !explanation.is_empty();

@@ -8,20 +8,18 @@ use crate::verdict::report_page::StoredContext;
 use checkers_core::crashes::{FailureKind, LOG_GAP_NOTE, LOG_MATCH_NOTE, LoggedPanic};
 use checkers_core::history::jsonl::Writer;
 use checkers_core::history::model::{Exit, ProcessExit};
-use checkers_core::history::notes::{Phase, text_note};
+use checkers_core::history::notes::text_note;
 use checkers_core::history::{Event, Symbols};
 use checkers_core::reason::Reason;
 use checkers_core::service::{Record, output_excerpt};
 use harness_case::TestCase;
-use harness_config::checks::{CHILD_EXITS, Checks};
-use harness_config::terminal::screen::harmless;
 use harness_store::RunDir;
 use std::fs::File;
 use std::io::{self, BufRead, BufReader, Read};
-use std::ops::Range;
 use targets::external::names_failed_assertion;
 use targets_clients::drivers::PROGRAM_HAS_EXITED;
 use targets_core::child_exits::ChildExits;
+use targets_core::shortage::{self, Shortage};
 
 /// Appends an event for each item, in memory and in the history's file.
 pub(super) fn append<T>(
@@ -54,32 +52,13 @@ pub(super) fn append_doubt(run: &RunDir, recorded: &mut Recorded, doubt: Option<
     append(run, recorded, &Vec::from_iter(doubt), Doubt::to_event);
 }
 
-/// A child whose exit status was lost during the test may have crashed.
-pub(super) fn append_lost_child_exit(
-    case: &TestCase,
-    children: &ChildExits,
-    run: &RunDir,
-    recorded: &mut Recorded,
-) {
-    let origin_us = StoredContext::read(run).map_or(0, |context| context.origin_unix_us);
-    let [start_us, end_us] = [Phase::Main, Phase::Done].map(|phase| {
-        let start = recorded.history.model().phase_start(phase);
-        start.map_or(i64::MAX, |at| origin_us + (at.time_ns / 1000).cast_signed())
-    });
-    append_doubt(run, recorded, lost_child_exit(children, start_us..end_us, &case.checks()));
-}
-
-fn lost_child_exit(children: &ChildExits, test_us: Range<i64>, checks: &Checks) -> Option<Doubt> {
-    let (node, child) = children
-        .iter()
-        .find(|(_, it)| it.exit == Exit::Unknown && test_us.contains(&it.unix_us))?;
-    let why = format!(
-        "the kernel has not reported whether the child process {} of {node} crashed; run \
-         outside a container, or accept this with --check {CHILD_EXITS}=false",
-        harmless(&child.program)
-    );
-    (checks.enforces("crashes") && checks.enforces(CHILD_EXITS))
-        .then_some(Doubt { reason: Reason::EnvironmentLimit, why })
+/// Records that Tribunal has run out of a resource, so that no node is blamed for the consequences.
+pub(super) fn append_shortage(run: &RunDir, recorded: &mut Recorded) {
+    if let Err(error) = &recorded.file {
+        shortage::note(error, "writing the history");
+    }
+    let doubt = |it: Shortage| Doubt { reason: Reason::ResourceShortage, why: it.to_string() };
+    append_doubt(run, recorded, shortage::take().map(doubt));
 }
 
 /// Appends the last records before the checks.
@@ -142,27 +121,5 @@ pub(super) fn append_from_logs(
         // Taking the cluster down is no part of the test.
         let panics = Vec::from_iter(panics.filter(|it| it.time_ns <= end_ns));
         append(run, recorded, &panics, LoggedPanic::to_event);
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::{Checks, ChildExits, Exit, lost_child_exit};
-    use targets_core::{child_exits::ChildExit, links::NodeId};
-
-    #[test]
-    fn a_status_that_is_lost_during_the_test_is_a_doubt_unless_it_is_accepted() {
-        for (exit, unix_us, setting, is_doubt) in [
-            (Exit::Unknown, 5, "all=true", true),
-            (Exit::Unknown, 5, "child-exits=false", false),
-            (Exit::Unknown, 5, "crashes=false", false),
-            (Exit::Unknown, 0, "all=true", false),
-            (Exit::Code(1), 5, "all=true", false),
-        ] {
-            let mut children = ChildExits::default();
-            children.add(NodeId(0), ChildExit { program: "db".to_owned(), exit, unix_us });
-            let checks = Checks::new(&[setting.parse().unwrap()], true).unwrap();
-            assert_eq!(lost_child_exit(&children, 1..9, &checks).is_some(), is_doubt, "{setting}");
-        }
     }
 }

@@ -160,7 +160,7 @@ pub(super) fn take_place(
     let health = guard.and_then(|guard| guard.watch_health(move |why| aborted.abort(why)));
     let recorded = in_network(&network, || {
         if case.target.system.is_a_program() {
-            greeting::greet(case, &addresses, &log)?;
+            greeting::greet(case, &addresses, &log, &interrupted)?;
         }
         steps.iter().try_for_each(|steps| steps.await_leader(&interrupted).map(drop))?;
         steps.iter().for_each(|it| super::tested::record_versions(case, run, it, &interrupted));
@@ -182,7 +182,8 @@ pub(super) fn take_place(
         seen.unsupported_faults.insert(SLOW_CODE.name.to_owned(), why.to_string());
     }
     let stored = environment.as_mut().map(|it| disks::store_power_failures(case, run, it));
-    warnings.warn(Reason::Other, stored.and_then(Result::err).map(|failure| failure.to_string()));
+    warnings
+        .warn(Reason::NotSaved, stored.and_then(Result::err).map(|failure| failure.to_string()));
     let mut trace = None;
     let recorded = recorded.and_then(|(mut recorded, clock)| {
         let origin_ns = recording_time_ns(clock.origin());
@@ -221,19 +222,20 @@ pub(super) fn take_place(
         .extend(assertions.iter().flat_map(targets::external::assertions::Assertions::satisfied));
     // A run that watches no events has the file only if its repetitions must take turns.
     let written = if events.is_some() || seen.is_exclusive { seen.write(run) } else { Ok(()) };
-    warnings.warn(Reason::Other, written.err().map(|failure| failure.to_string()));
+    warnings.warn(Reason::NotSaved, written.err().map(|failure| failure.to_string()));
     let mut recorded = recorded?;
     super::assertions::record(assertions, run, &mut recorded);
     environment.iter_mut().for_each(|it| super::kept_data::export(case, run, it));
     drop(environment);
     code_coverage::report(run, &mut warnings);
     late_notes::append_from_logs(search, &children, run, &mut recorded);
-    late_notes::append_lost_child_exit(case, &children, run, &mut recorded);
-    warnings.note(Reason::EnvironmentLimit, super::warnings::unknown_child_exits(&children));
+    late_notes::append_shortage(run, &mut recorded);
+    warnings.not_tested(Reason::ChildExitUnknown, super::warnings::unknown_child_exits(&children));
+    warnings.not_tested(Reason::AbsoluteDeadlines, super::warnings::untranslated_deadlines());
     if let Some(doubts) = probes.map(|probes| probes.doubts(&recorded.history)) {
         // A test often heals before a probe can time out, and has seen the effect itself.
         if !case.is_exec() || deployment.outlives_run() {
-            warnings.note(Reason::EffectUnverified, doubts.unverified);
+            warnings.not_tested(Reason::EffectUnverified, doubts.unverified);
         }
         let notes: Vec<Note> = doubts.refutations.into_iter().map(Note::Fault).collect();
         late_notes::append(run, &mut recorded, &notes, Note::to_event);

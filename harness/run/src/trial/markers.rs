@@ -36,7 +36,7 @@ pub(super) fn analyze(
     notes.note(Reason::SettingIgnored, first_key.is_none().then(|| NOT_MARKED.to_owned()));
     let of_limit =
         |ns| format!("markers were recorded only until {}; use a shorter run", seconds(ns));
-    notes.note(Reason::EnvironmentLimit, trace.truncated_ns.map(of_limit));
-    notes.note(Reason::Other, value_paths::write(run, &paths).err().map(|it| it.to_string()));
+    notes.not_tested(Reason::EnvironmentLimit, trace.truncated_ns.map(of_limit));
+    notes.note(Reason::NotSaved, value_paths::write(run, &paths).err().map(|it| it.to_string()));
     notes
 }

@@ -161,6 +161,7 @@ impl Trial<'_> {
         let (mut warnings, of_setup) =
             (self.warnings.clone(), warnings::of_setup(self.case, self.site));
         warnings.append(of_setup.clone());
+        warnings.accept(&case.spec.accept_warnings);
         let mut record = self.record(&warnings);
         // Nothing has begun yet: what cannot be written now is no loss of control.
         run.write_record_with_case(&record, Some(&case.stored_spec())).map_err(|failure| {
@@ -170,6 +171,7 @@ impl Trial<'_> {
         })?;
         if !case.spec.json {
             let mut facts = RunFacts { environment_warning: None, ..record.facts.clone() };
+            facts.options.retain(|(name, _)| name != reports::NOT_TESTED);
             if !preferences::is_verbose() {
                 facts.faults = summary::abridge_faults(&facts.faults);
             }
@@ -193,6 +195,7 @@ impl Trial<'_> {
                     &of_setup,
                     &interrupts,
                 );
+                let recorded = recorded.map_err(with_shortage);
                 recorded.inspect_err(|_| guard.iter().for_each(|guard| guard.abandon(run)))?
             }
             Nodes::Simulated => {
@@ -238,9 +241,9 @@ impl Trial<'_> {
             let masked = harness_store::log_excerpts::mask_stored_credentials(run);
             later.warn(Reason::CleanupFailed, masked.err().map(|failure| failure.to_string()));
         }
-        later.warn(Reason::EnvironmentLimit, warnings::missed_syncs(&judged.verdict, run));
+        later.not_tested(Reason::EnvironmentLimit, warnings::missed_syncs(&judged.verdict, run));
         super::runner::disks::conclude(case, run, &judged.verdict, &mut later);
-        later.note(
+        later.not_tested(
             Reason::EnvironmentLimit,
             programs.as_ref().map(super::runner::simulated::Programs::differences),
         );
@@ -277,7 +280,7 @@ impl Trial<'_> {
                 Reason::TestData,
                 guard.service_addresses().filter(|_| !case.is_exec()).and_then(removal),
             );
-            later.note(Reason::EnvironmentLimit, guard.notes());
+            later.not_tested(Reason::EnvironmentLimit, guard.notes());
             let wrong = guard.finish(run, &mut recorded.healed);
             failure = failure.or(wrong.first().cloned());
             later.warn(Reason::CleanupFailed, wrong);
@@ -292,6 +295,7 @@ impl Trial<'_> {
             failure.clone().map(|why| Doubt { reason, why }),
         );
         let judged = judged.with_late_doubt(&recorded.history);
+        later.accept(&case.spec.accept_warnings);
         let is_brief =
             judged.verdict == checkers_core::verdict::Verdict::Valid && !preferences::is_verbose();
         let shown =
@@ -300,7 +304,7 @@ impl Trial<'_> {
             say(screen::warnings(&shown).trim_start());
         }
         activity.update("writing the report".to_owned());
-        add_warnings(&mut record.facts, &later, self.site);
+        add_warnings(&mut record.facts, &later);
         warnings.append(later);
         let is_denied = case.spec.deny_warnings && !warnings.warnings.is_empty();
         let denial =
@@ -321,7 +325,7 @@ impl Trial<'_> {
         let arguments = case.words();
         let repeat = repeat_command(&arguments, self.run, case.origin.as_deref());
         let mut facts = facts(self.case, self.run, self.site, self.faults.clone(), repeat);
-        add_warnings(&mut facts, warnings, self.site);
+        add_warnings(&mut facts, warnings);
         RunRecord {
             format: FORMAT,
             facts,
@@ -335,6 +339,14 @@ impl Trial<'_> {
             verdict: None,
             exit_code: None,
         }
+    }
+}
+
+/// A node that does not start may only suffer from what Tribunal lacks.
+fn with_shortage(failure: Failure) -> Failure {
+    match (failure, targets_core::shortage::take()) {
+        (Failure::SetUp(why), Some(shortage)) => Failure::SetUp(format!("{shortage}\nthen {why}")),
+        (failure, _) => failure,
     }
 }
 
@@ -411,17 +423,15 @@ fn facts(
     }
 }
 
-/// Puts warnings and the limits of the site at the top of the report, and other notes among its
-/// settings.
-fn add_warnings(facts: &mut RunFacts, warnings: &Warnings, site: &Site) {
-    let (of_site, notes): (Vec<&String>, Vec<&String>) =
-        warnings.notes.iter().partition(|note| site.warning.as_ref() == Some(note));
-    let lines = facts.environment_warning.iter().chain(of_site).chain(&warnings.warnings);
-    let lines: Vec<&str> = lines.map(String::as_str).collect();
+/// Puts warnings and limits at the top of the report, and the rest among its settings.
+fn add_warnings(facts: &mut RunFacts, warnings: &Warnings) {
+    let coded = warnings.warnings.iter().map(|text| warnings.with_code(text));
+    let lines = Vec::from_iter(facts.environment_warning.take().into_iter().chain(coded));
     facts.environment_warning = (!lines.is_empty()).then(|| lines.join("\n"));
+    let others = warnings.labelled().skip(warnings.warnings.len());
     // The report has a section for this one.
-    let notes = notes.iter().filter(|note| warnings.code_of(note) != Reason::CrashState);
-    facts.options.extend(notes.map(|note| ("note".to_owned(), note.replace('\n', "; "))));
+    let others = others.filter(|(_, text)| warnings.code_of(text) != Reason::CrashState);
+    facts.options.extend(others.map(|(label, text)| (label.to_owned(), text.replace('\n', "; "))));
 }
 
 /// Whether a fault may be left behind. Of a simulated world nothing is.
@@ -518,6 +528,8 @@ fn conclude(
         let mut document = describe::judged(run, record, judged);
         document["damage"] = failures.iter().map(ToString::to_string).collect();
         document["warnings"] = warnings.warnings.clone().into();
+        document["accepted_warnings"] = warnings.accepted_warnings.clone().into();
+        document["not_tested"] = warnings.not_tested.clone().into();
         document["notes"] = warnings.notes.clone().into();
         document["codes"] =
             serde_json::json!(warnings)["codes"].as_array().cloned().unwrap_or_default().into();

@@ -197,7 +197,7 @@ pub fn keep_until(
         &sentence,
         markers.as_ref(),
     );
-    super::add_warnings(&mut record.facts, &notes, site);
+    super::add_warnings(&mut record.facts, &notes);
     if traced {
         let trace_ns = Some(window(&sentence, &simulated.recorded.history));
         let until_ns = halt.map(|it| it.at.as_nanos() as u64);

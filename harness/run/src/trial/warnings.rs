@@ -1,7 +1,8 @@
 //! Where a run fell short of what was requested: dropped and shortened faults above all.
 //!
-//! What the user can change and what costs requested coverage is a warning; the rest is a note.
-//! Both are stored in `warnings.json`, from which a suite takes them.
+//! What the user can mend is a warning. A limit of the environment, or of what can be observed, is
+//! listed as not tested. A note only says what the run did. All are stored in `warnings.json`, from
+//! which a suite takes them.
 
 use super::{assertions, by_reason, planned_names};
 use crate::runner::Recorded;
@@ -36,8 +37,7 @@ const FILE: &str = "warnings.json";
 /// The limits of the site. `dropped` are requested faults that it may not support.
 pub(super) fn of_site(site: &Site, dropped: &[&'static Entry]) -> Warnings {
     let (mut found, dropped) = (Warnings::default(), by_reason(dropped.iter().copied(), site));
-    let add = if dropped.is_empty() { Warnings::note } else { Warnings::warn };
-    add(&mut found, Reason::EnvironmentLimit, site.warning.clone());
+    found.not_tested(Reason::EnvironmentLimit, site.warning.clone());
     for (why, names) in dropped {
         let text = not_injected(&why, &names);
         found.warn(Reason::Unsupported, [text]);
@@ -48,14 +48,14 @@ pub(super) fn of_site(site: &Site, dropped: &[&'static Entry]) -> Warnings {
 /// What else is known before the run, whatever the timing of its faults.
 pub(super) fn of_setup(case: &TestCase, site: &Site) -> Warnings {
     let mut found = Warnings::default();
-    found.note(Reason::NoTarget, nothing_to_partition(case));
-    found.note(Reason::Other, unverified_removals(case));
+    found.not_tested(Reason::NoTarget, nothing_to_partition(case));
+    found.not_tested(Reason::EffectUnverified, unverified_removals(case));
     found.warn(Reason::ClockAssumption, beyond_clock_bounds(case));
-    found.warn(Reason::EnvironmentLimit, true_deadlines(case, site));
+    found.not_tested(Reason::AbsoluteDeadlines, true_deadlines(case, site));
     found.warn(Reason::UnlistedServices, unlisted_services(case, site));
     if let Nodes::Real { deployment, .. } = &site.nodes {
         if case.scenarios().iter().any(nemesis::scenario::Scenario::deletes) {
-            found.warn(Reason::EnvironmentLimit, deployment.deletion_warnings());
+            found.warn(Reason::PodDeletion, deployment.deletion_warnings());
         }
         let large_keys = "mounts may supply earlier data, so keys need 64 bits; if they supply \
                           none, declare no-data = true under [mounts]";
@@ -63,13 +63,13 @@ pub(super) fn of_setup(case: &TestCase, site: &Site) -> Warnings {
         found
             .note(Reason::TestData, (has_mounts && !case.is_exec()).then(|| large_keys.to_owned()));
         if case.needs(Need::Links) {
-            found.warn(Reason::EnvironmentLimit, deployment.link_warnings());
+            found.not_tested(Reason::EnvironmentLimit, deployment.link_warnings());
         }
     }
     let spared = "power failures spare the setup; to test it too: --check first-start=true";
     let loses_power = case.faults.iter().any(|it| it.needs.contains(&Need::Disk))
         || case.scenarios().iter().any(|it| it.needs(Need::Disk));
-    found.note(
+    found.not_tested(
         Reason::EnvironmentLimit,
         (case.has_durable_setup() && loses_power).then(|| spared.to_owned()),
     );
@@ -130,12 +130,23 @@ fn unlisted_services(case: &TestCase, site: &Site) -> Option<String> {
 /// Clock faults where a program's absolute deadlines keep to the true clock.
 fn true_deadlines(case: &TestCase, site: &Site) -> Option<String> {
     let Nodes::Real { deployment, .. } = &site.nodes else { return None };
-    let skews = case.plan.iter().any(|planned| planned.does.needs().contains(&Need::Clock));
-    let text = "in this environment, waits until an absolute time (Python's sleep, timed waits on \
-                condition variables) follow the true clock, so they end early or late on a node \
-                with a clock fault; use --on local, or --faults without clock faults";
-    let is_program = case.target.system.is_a_program();
-    (skews && is_program && !deployment.translates_deadlines()).then(|| text.to_owned())
+    let skews = case.plan.iter().any(|planned| planned.does.needs().contains(&Need::Clock))
+        || case.scenarios().iter().any(|scenario| scenario.needs(Need::Clock));
+    let calls = "processes that Tribunal did not start";
+    (skews && !deployment.translates_deadlines()).then(|| describe_true_deadlines(calls))
+}
+
+/// The same for the calls and the nodes that only the run has shown.
+pub(super) fn untranslated_deadlines() -> Vec<String> {
+    let calls = targets_linux::clock::untranslated_waits();
+    calls.into_iter().map(describe_true_deadlines).collect()
+}
+
+fn describe_true_deadlines(calls: &str) -> String {
+    format!(
+        "under clock faults, waits until an absolute time follow the real clock in {calls}, so \
+         they end early or late by the amount of the skew"
+    )
 }
 
 /// A limit of the disks that may be the cause of a violation.
@@ -227,7 +238,7 @@ pub(super) fn of_history(
     let of_model = ModelResult::all_in(history).last();
     let lenient = of_model.and_then(|(_, it)| checkers_linearizable::program::warning(&it.0));
     found.warn(Reason::LenientModel, lenient);
-    found.note(Reason::SettingIgnored, unsupported_sql_forms(history));
+    found.not_tested(Reason::SettingIgnored, unsupported_sql_forms(history));
     match Rejection::lasting(history) {
         Some(rejection) => found.warn(Reason::CredentialsRejected, [rejection.describe()]),
         None => found.note(
@@ -236,20 +247,17 @@ pub(super) fn of_history(
         ),
     }
     let ignored = history.symbols.get(targets_clients::drivers::IGNORES_IF_NONE_MATCH);
-    found.warn(Reason::Other, ignored.map(|text| history.text(text).to_owned()));
+    found.warn(Reason::ConditionIgnored, ignored.map(|text| history.text(text).to_owned()));
     let baseline = checkers::audit::RollCall::baseline(history).filter(|it| !it.serving.is_empty());
     let standbys = Vec::from_iter(baseline.into_iter().flat_map(|it| it.errors.into_keys()));
     let what = "nodes that did not serve before the first fault, and were taken for standbys";
     found.note(Reason::Other, tally(what, &standbys));
-    for reason in [Reason::KeptAnswering, Reason::EffectUnverified] {
+    let results_with = |reason| {
         let faults = model.faults.iter().filter(|fault| fault.reason == Some(reason));
-        found.warn(
-            reason,
-            BTreeSet::from_iter(
-                faults.map(|it| harness_config::terminal::screen::harmless(&it.result)),
-            ),
-        );
-    }
+        BTreeSet::from_iter(faults.map(|it| harness_config::terminal::screen::harmless(&it.result)))
+    };
+    found.warn(Reason::KeptAnswering, results_with(Reason::KeptAnswering));
+    found.not_tested(Reason::EffectUnverified, results_with(Reason::EffectUnverified));
     let stopped = crate::verdict::recovery::stopped_by_damage(case, history).into_iter();
     let excuse = |node| format!("{node} exited after its files were damaged, and need not serve");
     found.note(Reason::DamagedNodeDown, stopped.map(excuse));
@@ -275,7 +283,7 @@ pub(super) fn of_history(
         _ => None,
     });
     let what = "functions that were too rare to confirm their recovery";
-    found.note(Reason::TooFewOperations, tally(what, &Vec::from_iter(functions)));
+    found.not_tested(Reason::TooFewOperations, tally(what, &Vec::from_iter(functions)));
     let listing = Listing::all_in(history).last();
     let what = "values that stayed in the broker until the workers were restarted";
     let redelivered = listing.and_then(|(_, it)| it.after_restart);
@@ -320,11 +328,17 @@ fn add_incidents(found: &mut Warnings, case: &TestCase, history: &checkers_core:
     }
 }
 
+/// It has no count, so that a hunt can list it once for all cases.
 pub(super) fn unknown_child_exits(children: &ChildExits) -> Option<String> {
     let unknown = children.iter().filter(|(_, it)| it.exit == Exit::Unknown);
     let programs = unknown.map(|(_, it)| harness_config::terminal::screen::harmless(&it.program));
-    let what = "child processes whose exit status the kernel has not reported";
-    tally(what, &Vec::from_iter(programs))
+    let programs = Vec::from_iter(BTreeSet::from_iter(programs)).join(", ");
+    (!programs.is_empty()).then(|| {
+        harness_config::terminal::screen::harmless_sentence(&format!(
+            "whether these child processes crashed, because the kernel did not report their exit \
+             status: {programs}"
+        ))
+    })
 }
 
 fn tally(what: &str, faults: &[String]) -> Option<String> {
@@ -408,7 +422,7 @@ pub fn add_ignored_settings(warnings: &mut Warnings, case: &TestCase) {
     let has_effects = case.system.configuration.is_some_and(|it| it.description.effects.is_some());
     let is_unchecked = has_effects && case.is_exec() && spec.attempt.is_none();
     let text = "[effects] is checked only by `run`, `hunt` and `exec --explore`";
-    warnings.note(Reason::SettingIgnored, is_unchecked.then(|| text.to_owned()));
+    warnings.not_tested(Reason::SettingIgnored, is_unchecked.then(|| text.to_owned()));
 }
 
 #[cfg(test)]

@@ -38,7 +38,7 @@ const HUNT_SETTINGS: [&str; 16] = [
 ];
 
 /// These choose the build or its configuration, as a fix may, or affect only the output.
-const SETTINGS_THAT_KEEP_A_RATE: [&str; 10] = [
+const SETTINGS_THAT_KEEP_A_RATE: [&str; 11] = [
     "target",
     "bug",
     "vary",
@@ -48,6 +48,7 @@ const SETTINGS_THAT_KEEP_A_RATE: [&str; 10] = [
     "json",
     "keep_data",
     "deny_warnings",
+    "accept_warnings",
     "check_budget",
 ];
 

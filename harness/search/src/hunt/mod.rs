@@ -40,6 +40,14 @@ use std::time::{Duration, Instant};
 use targets_core::seed::Seed;
 use targets_core::sim::ProgramOutput;
 
+/// What one case has not tested for another reason, such as its timing, other cases may have.
+const LIMITS_OF_ALL_CASES: [Reason; 4] = [
+    Reason::EnvironmentLimit,
+    Reason::AbsoluteDeadlines,
+    Reason::ChildExitUnknown,
+    Reason::DiskLimit,
+];
+
 /// So many cases in a row without a verdict end the hunt.
 const FAILURES_MAX: u32 = 5;
 
@@ -182,7 +190,7 @@ impl Search<'_> {
             .write(&journal.knowledge.corpus)
             .and_then(|()| directory.write_work_list(&journal.knowledge.work_list))
         {
-            journal.add_warning(Reason::Other, &format!("the corpus was not saved: {failure}"));
+            journal.add_warning(Reason::NotSaved, &format!("the corpus was not saved: {failure}"));
         }
     }
 
@@ -261,10 +269,13 @@ impl Search<'_> {
             }
         }
         let mut journal = self.journal();
-        for text in
-            Vec::from_iter(journal.knowledge.exploration.iter().flat_map(Exploration::warnings))
-        {
-            journal.add_warning(Reason::Other, &text);
+        let exploration = journal.knowledge.exploration.as_ref();
+        let limit = exploration.and_then(Exploration::missed_variants);
+        for text in exploration.map(Exploration::warnings).unwrap_or_default() {
+            journal.add_warning(Reason::ExplorationGap, &text);
+        }
+        if let Some(text) = limit {
+            journal.add_limit(Reason::NotInjected, &text);
         }
     }
 
@@ -391,8 +402,11 @@ impl Search<'_> {
         journal.position = journal.position.max(position.map_or(0, |position| position + 1));
         journal.count_case(observed, &self.runner.directory);
         self.hunt.strategy.observe(observed, &mut journal.knowledge);
-        for text in &observed.crash_states.limits {
-            journal.add_warning(Reason::DiskLimit, text);
+        for text in &observed.warnings.not_tested {
+            let code = observed.warnings.code_of(text);
+            if LIMITS_OF_ALL_CASES.contains(&code) {
+                journal.add_limit(code, text);
+            }
         }
         if let Some(why) = observed
             .crash_states

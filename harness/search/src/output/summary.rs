@@ -8,6 +8,7 @@ use crate::findings::known::{KnownFinding, KnownStatus, Listed};
 use crate::plural::count;
 use crate::space::coverage::action_label;
 use crate::state::journal::Journal;
+use crate::state::scope::NOT_TESTED_HEADING;
 use crate::strategies::explore::Exploration;
 use checkers_core::reason::Reason;
 use checkers_core::sorting::SharedSort;
@@ -160,7 +161,7 @@ impl Journal {
             (Ending::Unknown, Some(Finding { sentence, words, .. })) => Err(Failure::Internal(
                 format!("{sentence}\nrepeat with: {}", shell::command(words)),
             )),
-            (Ending::Valid, _) if denies_warnings && !self.warnings.is_empty() => {
+            (Ending::Valid, _) if denies_warnings && !self.coded_warnings().warnings.is_empty() => {
                 tell("tribunal: the hunt has warnings, and --deny-warnings was given");
                 Ok(Ending::Unknown)
             }
@@ -287,11 +288,12 @@ impl Journal {
     pub fn coded_warnings(&self) -> Warnings {
         let mut all = Warnings::default();
         for text in &self.warnings {
-            all.warn(
-                self.warning_codes.get(text).copied().unwrap_or(Reason::Other),
-                [text.clone()],
-            );
+            all.warn(self.code_of(text), [text.clone()]);
         }
+        for text in &self.not_tested {
+            all.not_tested(self.code_of(text), [text.clone()]);
+        }
+        all.accept(&self.accepted_codes);
         all
     }
 
@@ -536,14 +538,16 @@ impl Journal {
         let absent = Vec::from_iter(self.absent_findings().map(|(it, state)| {
             json!({ "id": it.id, "state": state, "first_seen": it.first, "last_seen": it.last })
         }));
+        let Warnings { warnings, accepted_warnings, not_tested, .. } = self.coded_warnings();
         json!({
+            "accepted_warnings": accepted_warnings, "not_tested": not_tested,
             "earlier_findings": absent, "origin": self.origin, "fault_points": self.fault_points(),
             "exploration": self.knowledge.exploration, "code_coverage": self.code_coverage,
             "known": known, "log_lines": self.log_lines(), "rows": self.knowledge.rows,
             "target": self.subject.system, "seed": self.seed, "shard": self.subject.shard.to_string(),
             "directory": directory.display().to_string(), "wall_ms": self.wall_ms, "tally": self.tally,
             "events": self.knowledge.coverage.events.len(), "pairs": pairs, "pairs_tried": tried,
-            "calibration": self.knowledge.profile, "findings": findings, "warnings": self.warnings,
+            "calibration": self.knowledge.profile, "findings": findings, "warnings": warnings,
             "unrecovered": self.unrecovered, "warning_codes": self.warning_codes,
             "reason_codes": self.reason_codes, "places_never_reached": self.places().1,
             "next_position": self.position, "crash_states": self.knowledge.crash_states.counts,
@@ -557,7 +561,9 @@ impl Journal {
         (page.passed, page.effort) = (self.ending() == Ending::Valid, self.effort());
         (page.events, page.reasons, page.cases) =
             (self.event_rows(), self.reasons(), self.knowledge.coverage.cases);
-        page.warnings.clone_from(&self.warnings);
+        let statements = self.coded_warnings();
+        page.warnings = statements.warnings.iter().map(|it| statements.with_code(it)).collect();
+        page.accepted_warnings = statements.accepted_warnings;
         let report_of = |run: &String| format!("{run}/report.html");
         for listed in &self.known {
             let runs = self.occurrence(listed).into_iter().flat_map(Finding::runs);
@@ -576,6 +582,11 @@ impl Journal {
         page.known.extend(self.remarks().map(|line| (line, Vec::new())));
         (page.scope, page.has_earlier_hunts) =
             (self.scope_sections(POINTS_ON_PAGE_MAX), self.earlier.is_some());
+        match page.scope.iter_mut().find(|(heading, _)| heading == NOT_TESTED_HEADING) {
+            Some((_, lines)) => drop(lines.splice(0..0, statements.not_tested)),
+            None if statements.not_tested.is_empty() => {}
+            None => page.scope.push((NOT_TESTED_HEADING.to_owned(), statements.not_tested)),
+        }
         page.scope.extend(self.code_coverage.iter().flat_map(|it| it.sections(self.tally.cases)));
         // An exploration has no `--corpus` for the page to suggest.
         page.has_earlier_hunts |= self.knowledge.exploration.is_some();

@@ -73,8 +73,15 @@ pub struct Journal {
     /// The cases in which the system did not recover, and that no repetition has explained.
     #[serde(default)]
     pub(crate) unrecovered: u64,
-    /// Where the hunt tests less than was requested.
+    /// Problems that the user can mend, including the accepted ones.
     pub(crate) warnings: Vec<String>,
+    /// The value of `--accept-warnings`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub accepted_codes: Vec<Reason>,
+    /// Limits of the environment, or of what can be observed.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) not_tested: Vec<String>,
+    /// The code of each warning and limit.
     #[serde(default)]
     pub(crate) warning_codes: BTreeMap<String, Reason>,
     /// Why the hunt cannot pass, whatever its cases: it was aborted, or a shard is missing.
@@ -142,6 +149,8 @@ impl Journal {
             examples: BTreeMap::new(),
             unrecovered: 0,
             warnings: Vec::new(),
+            accepted_codes: Vec::new(),
+            not_tested: Vec::new(),
             started_ms: 0,
             is_unfinished: false,
             earlier_hunts: Vec::new(),
@@ -284,8 +293,31 @@ impl Journal {
         is_new
     }
 
+    /// Lists a limit under "Not tested", unless it is there already.
+    pub(crate) fn add_limit(&mut self, code: Reason, text: &str) {
+        if self.not_tested.len() < WARNINGS_MAX && self.not_tested.iter().all(|it| it != text) {
+            self.not_tested.push(text.to_owned());
+            self.warning_codes.insert(text.to_owned(), code);
+        }
+    }
+
+    pub(crate) fn code_of(&self, text: &str) -> Reason {
+        self.warning_codes.get(text).copied().unwrap_or(Reason::Other)
+    }
+
+    fn merge_statements(&mut self, other: &Self) {
+        for text in &other.warnings {
+            self.add_warning(other.code_of(text), text);
+        }
+        for text in &other.not_tested {
+            self.add_limit(other.code_of(text), text);
+        }
+        self.accepted_codes.extend(&other.accepted_codes);
+    }
+
     /// Adds what another shard has tried, but not its findings.
     pub(crate) fn merge_counts(&mut self, other: Self) {
+        self.merge_statements(&other);
         self.tally.merge(other.tally);
         self.scope.merge(other.scope);
         self.page_facts.merge(other.page_facts);
@@ -306,9 +338,6 @@ impl Journal {
         }
         add_counts(&mut self.reason_codes, other.reason_codes);
         self.has_retried = self.has_retried.max(other.has_retried);
-        for text in &other.warnings {
-            self.add_warning(other.warning_codes.get(text).copied().unwrap_or(Reason::Other), text);
-        }
         self.knowledge.coverage.merge(other.knowledge.coverage);
         add_counts(&mut self.knowledge.rows.0, other.knowledge.rows.0);
         self.knowledge.work_list.merge(other.knowledge.work_list);

@@ -8,6 +8,8 @@ use nemesis::registry;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 
+pub(crate) const NOT_TESTED_HEADING: &str = "Not tested";
+
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Scope {
     workloads: BTreeSet<String>,
@@ -71,7 +73,7 @@ impl Scope {
                 lists([("workloads", workloads), ("checks", decided), ("faults", &injected)]),
             ),
             (
-                "Not tested",
+                NOT_TESTED_HEADING,
                 lists([
                     ("checks that were off or had no evidence", &(checks - decided)),
                     ("faults that need a longer hunt", &(&allowed - &injected)),

@@ -57,6 +57,29 @@ fn a_shortened_fault_is_a_warning_that_fails_a_run_only_when_denied() {
 }
 
 #[test]
+fn a_file_accepts_the_warnings_that_it_names_and_no_others() {
+    let folder = tempfile::tempdir().unwrap();
+    let (path, out) = (folder.path(), folder.path().join("suite-results"));
+    let accepting = |codes: &str| {
+        suite(path, &format!("{SUITE}accept-warnings = [{codes}]\n"), &["--deny-warnings"])
+    };
+    for codes in ["", "'late-exit'"] {
+        let output = accepting(codes);
+        assert_eq!(output.status.code(), Some(1), "{}", stdout(&output));
+        assert_everywhere(&output, &out, "faults-shortened");
+    }
+    let output = accepting("'late-exit', 'faults-shortened'");
+    assert_eq!(output.status.code(), Some(0), "{}", stdout(&output));
+    assert!(stdout(&output).contains("ACCEPTED WARNING: faults are"), "{}", stdout(&output));
+    assert_everywhere(&output, &out, SHORTENED);
+
+    let output = accepting("'fault-shortened'");
+    let error = String::from_utf8_lossy(&output.stderr);
+    assert_eq!(output.status.code(), Some(64), "{error}");
+    assert!(error.contains("did you mean \"faults-shortened\"?"), "{error}");
+}
+
+#[test]
 fn a_warning_reaches_every_output_of_a_suite_and_of_its_merged_shards() {
     let folder = tempfile::tempdir().unwrap();
     let (path, out) = (folder.path(), folder.path().join("suite-results"));
@@ -79,7 +102,7 @@ fn a_warning_reaches_every_output_of_a_suite_and_of_its_merged_shards() {
 }
 
 #[test]
-fn dropped_faults_are_denied_and_a_limit_that_drops_none_is_only_noted() {
+fn dropped_faults_are_denied_and_a_limit_that_drops_none_is_listed_as_not_tested() {
     let folder = tempfile::tempdir().unwrap();
     let text = r#"
         [defaults]
@@ -106,7 +129,13 @@ fn dropped_faults_are_denied_and_a_limit_that_drops_none_is_only_noted() {
     let (dropped, noted) = (&results["tests"][0], &results["tests"][1]);
     assert_eq!((&dropped["verdict"], &dropped["outcome"]), (&"valid".into(), &"failed".into()));
     assert_eq!((&noted["outcome"], &noted["warnings"]), (&"passed".into(), &Value::Null));
-    assert!(noted["notes"][0].as_str().unwrap().contains("loopback was requested"), "{noted}");
+    let limit = noted["not_tested"][0].as_str().unwrap();
+    assert!(limit.contains("loopback was requested"), "{noted}");
+    assert!(stdout(&output).contains("NOT TESTED: only kill and pause"), "{}", stdout(&output));
+    assert_everywhere(&output, &out, "loopback was requested");
+    let report = fs::read_to_string(out.join(noted["report"].as_str().unwrap())).unwrap();
+    let (_, not_tested) = report.split_once("<h3>Not tested</h3>").unwrap();
+    assert!(not_tested.split("</ul>").next().unwrap().contains("loopback was requested"));
 }
 
 #[test]

@@ -108,6 +108,9 @@ impl MaelstromClient {
         }
         let address = self.plan.book.find(NodeId(node as u8)).ok_or("there is no such node")?;
         let opened = timeout_at(until, TcpStream::connect(address)).await;
+        if let Ok(Err(error)) = &opened {
+            targets_core::shortage::note(error, "connecting a client");
+        }
         let stream = opened.map_err(|_| "connecting timed out")?.map_err(|_| "no connection")?;
         let _ = stream.set_nodelay(true);
         let (reading, writing) = stream.into_split();

@@ -49,6 +49,13 @@ pub enum Stamps {
 }
 
 impl LogFile {
+    /// A full store affects the nodes too, since it holds their data.
+    fn append_or_note(&mut self, bytes: &[u8]) {
+        if let Err(error) = self.append(bytes) {
+            targets_core::shortage::note(&error, "writing a log");
+        }
+    }
+
     fn append(&mut self, bytes: &[u8]) -> io::Result<()> {
         let Some(file) = &mut self.file else { return Ok(()) };
         let room = LOG_BYTES_MAX.saturating_sub(file.metadata()?.len());
@@ -70,7 +77,7 @@ impl LogFile {
 impl Write for LogFile {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
         if self.stamps == Stamps::None {
-            let _ = self.append(bytes);
+            self.append_or_note(bytes);
             self.watchers.push(bytes);
             return Ok(bytes.len());
         }
@@ -87,7 +94,7 @@ impl Write for LogFile {
             stamped.extend(part);
             self.watchers.push(text);
         }
-        let _ = self.append(&stamped);
+        self.append_or_note(&stamped);
         Ok(bytes.len())
     }
 

@@ -39,7 +39,7 @@ use targets_core::links::NodeId;
 use targets_core::node::LOSES_POWER;
 use targets_core::node_settings::{NodeSettings, SETTINGS_VARIABLE, settings_variable};
 use targets_core::persistence::Survivors;
-use targets_core::threads;
+use targets_core::{shortage, threads};
 
 /// How long the kernel may take to stop, continue or bury a process: a thread that waits for a slow
 /// disk cannot be stopped before the disk has answered.
@@ -366,6 +366,12 @@ impl Node {
     fn failed(&self, what: &str, reason: &str) -> EnvironmentError {
         EnvironmentError::Failed { what: format!("{what} {}", self.id), reason: reason.to_owned() }
     }
+
+    /// The same for an error of one of our own system calls.
+    fn call_failed(&self, what: &str, error: &io::Error) -> EnvironmentError {
+        shortage::note(error, "starting a node or cutting its power");
+        self.failed(what, &error.to_string())
+    }
 }
 
 impl Place for Node {
@@ -411,7 +417,7 @@ impl Place for Node {
             Some(disk) => disk.lose(survivors).and_then(|()| disk.unmount(&self.nursery)),
             None => return Err(self.failed("power off", NO_DISKS)),
         };
-        lost.map_err(|error| self.failed("power off", &error.to_string()))?;
+        lost.map_err(|error| self.call_failed("power off", &error))?;
         Ok(seen)
     }
 
@@ -430,7 +436,7 @@ impl Place for Node {
         }
         if let Some(disk) = &mut self.disk {
             let mounted = disk.mount(&self.nursery);
-            mounted.map_err(|error| self.failed("mount the disk of", &error.to_string()))?;
+            mounted.map_err(|error| self.call_failed("mount the disk of", &error))?;
         }
         let mut command = Command::new(&program.path);
         command.args(&program.args).arg(node_file(&self.folder)).current_dir(&self.folder);
@@ -445,8 +451,11 @@ impl Place for Node {
         self.clocks.begin();
         let clocks = self.follows_clocks.then(|| Arc::clone(&self.clocks));
         let followed = follow(&mut command, clocks, self.sync_target());
-        followed.map_err(|error| self.failed("intercept the calls of", &error.to_string()))?;
+        followed.map_err(|error| self.call_failed("intercept the calls of", &error))?;
+        // Last, since the other steps before exec may need descriptors above that limit.
+        crate::descriptor_limit::restore_for(&mut command);
         let mut child = self.nursery.run(move || command.spawn()).flatten().map_err(|error| {
+            shortage::note(&error, "starting a node");
             self.failed("start", &format!("{}: {error}", program.path.display()))
         })?;
         let pid = Pid::from_raw(child.id().cast_signed());

@@ -171,7 +171,10 @@ impl LocalShell {
         mut output: OutputTail,
     ) -> Result<(), String> {
         let (program, arguments) = wanted.words.split_first().ok_or("no command given")?;
-        let failed = |error: io::Error| format!("cannot start {program}: {error}");
+        let failed = |error: io::Error| {
+            targets_core::shortage::note(&error, "starting a command");
+            format!("cannot start {program}: {error}")
+        };
         let path =
             if program.contains('/') { wanted.directory.join(program) } else { program.into() };
         let (mut reader, writer) = io::pipe().map_err(failed)?;
@@ -187,6 +190,7 @@ impl LocalShell {
             Ok(SigSet::all().thread_unblock()?)
         });
         follow(&mut command, None, self.disk.clone()).map_err(failed)?;
+        crate::descriptor_limit::restore_for(&mut command);
         let nursery = self.nursery.upgrade().ok_or("the cluster has shut down")?;
         let mut child = nursery.run(move || command.spawn()).flatten().map_err(failed)?;
         drop(nursery);

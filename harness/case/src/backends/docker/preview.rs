@@ -30,7 +30,7 @@ pub(super) fn of_project(
         Err(ComposeError::NotUp { .. }) => true,
         Err(ComposeError::Engine(error)) => {
             warnings.warn(
-                Reason::EnvironmentLimit,
+                Reason::Unsupported,
                 [format!("it is not known whether {shown} is running: {error}")],
             );
             false
@@ -43,7 +43,7 @@ pub(super) fn of_project(
             .map_err(|it| it.in_file(file))?,
         None if has_engine => return Err(project::not_installed(file)),
         None => warnings.warn(
-            Reason::EnvironmentLimit,
+            Reason::Unsupported,
             [format!("{shown} was not checked, because Compose is not installed")],
         ),
     }

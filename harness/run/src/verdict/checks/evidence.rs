@@ -8,7 +8,7 @@ use checkers_core::history::History;
 use checkers_core::reason::Reason;
 use checkers_core::service::Record;
 use checkers_core::vacuity::{self, Expected};
-use checkers_core::verdict::Judgement;
+use checkers_core::verdict::{Judgement, Verdict};
 use workloads::user_operations::UserOperations;
 
 pub(super) struct Vacuity;
@@ -72,6 +72,22 @@ impl Check for Evidence {
 pub(super) fn panic_of_fault(history: &History) -> Option<String> {
     let fault = history.model().faults.iter().find(|it| it.reason == Some(Reason::TestPanicked))?;
     Some(format!("the fault {}: {}", fault.name, fault.result))
+}
+
+/// After Tribunal has run out of a resource, any failure may be a consequence of that.
+pub(super) fn withdraw_after_shortage(history: &History, results: &mut [Judgement]) {
+    let mut doubts = Doubt::all_in(history).map(|(_, doubt)| doubt);
+    let Some(shortage) = doubts.find(|it| it.reason == Reason::ResourceShortage) else { return };
+    for result in results.iter_mut().filter(|it| it.checker != Evidence::NAME) {
+        let consequence = match &result.verdict {
+            Verdict::Valid => continue,
+            Verdict::Unknown { why } => why,
+            Verdict::Invalid { evidence } => evidence.sentence(),
+        };
+        let why = format!("{}, which may have caused this: {consequence}", shortage.why);
+        let (verdict, figures) = (Verdict::Unknown { why }, Vec::new());
+        *result = Judgement { verdict, figures, ..result.clone() }.with_reason(shortage.reason);
+    }
 }
 
 pub(crate) fn judge_doubts(history: &History) -> Option<Judgement> {

@@ -150,6 +150,7 @@ impl<'a> Run<'a> {
         }
         procedures::doubt_after_interruption(self, &mut results, with_budget);
         results.extend(procedures::doubt_about_unused_upgrades(self));
+        evidence::withdraw_after_shortage(self.history, &mut results);
         results
     }
 

@@ -91,20 +91,24 @@ impl Exploration {
         self.gap.clone().or(of_step).or(of_call)
     }
 
-    pub(crate) fn warnings(&self) -> Vec<String> {
+    /// The steps that could not be tried, which the user cannot change.
+    pub(crate) fn missed_variants(&self) -> Option<String> {
         let missed = self.steps_in(|it| *it == State::Missed);
-        let of_missed = missed.first().map(|first| {
+        missed.first().map(|first| {
             format!(
                 "for {}, such as `{first}`, that variant of the call did not occur again, so the \
                  calls that occurred instead were explored",
                 count(missed.len() as u64, "step")
             )
-        });
+        })
+    }
+
+    pub(crate) fn warnings(&self) -> Vec<String> {
         let doubts = self.steps_without_end.first().map(|first| {
             let number = count(self.steps_without_end.len() as u64, "step");
             format!("after {number}, such as `{first}`, {NO_END}")
         });
-        of_missed.into_iter().chain(doubts).chain(self.limits.clone()).collect()
+        doubts.into_iter().chain(self.limits.clone()).collect()
     }
 
     /// The lines for the user between the baselines and the first attempt.

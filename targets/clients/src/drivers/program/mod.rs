@@ -232,7 +232,11 @@ impl Plan {
         };
         command.args(arguments).current_dir(&self.folder).kill_on_drop(true);
         command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(log);
-        let mut child = command.spawn().map_err(|error| format!("{program}: {error}"))?;
+        targets_linux::descriptor_limit::restore_for(command.as_std_mut());
+        let mut child = command.spawn().map_err(|error| {
+            targets_core::shortage::note(&error, "starting a client program");
+            format!("{program}: {error}")
+        })?;
         let pipes = child.stdin.take().zip(child.stdout.take());
         let (input, output) = pipes.ok_or("it has no pipes")?;
         Ok(Process::new(child, input, output))
