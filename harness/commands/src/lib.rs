@@ -95,6 +95,9 @@ pub fn dispatch(command: Action, environment: Option<Selection>) -> ExitCode {
             targets_ssh::keep_service();
             ExitCode::SUCCESS
         }
+        Action::Host { listeners: Some(port), .. } => {
+            targets_ssh::print_listeners(port).map_or(ExitCode::FAILURE, |()| ExitCode::SUCCESS)
+        }
         Action::Host { links, packets, .. } => {
             let served = match packets {
                 true => targets_ssh::serve_packets(),

@@ -49,7 +49,9 @@ pub fn execute(command: Command) -> ExitCode {
         Command::Manual { folder } => Action::Manual { folder },
         Command::Completions { shell } => Action::Completions { shell },
         Command::Node { file } => Action::Node { file },
-        Command::Host { links, packets, keep } => Action::Host { links, packets, keep },
+        Command::Host { links, packets, keep } => {
+            Action::Host { links, packets, keep, listeners: None }
+        }
         Command::Sandbox => Action::Sandbox,
         Command::Attempt { piece } => Action::Attempt { piece },
     };

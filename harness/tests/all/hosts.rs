@@ -8,6 +8,7 @@ mod logins;
 mod power;
 mod readme;
 mod secrets;
+mod sudo;
 
 use crate::support::machine::{require_namespaces, require_root};
 use nix::sys::signal::{Signal, kill};

@@ -206,6 +206,9 @@ pub enum Action {
         /// Only wait, and run the last received instruction on exit
         #[arg(long)]
         keep: bool,
+        /// Only print the processes that listen on this port, as a privileged user
+        #[arg(long, value_name = "PORT")]
+        listeners: Option<u16>,
     },
     /// Hold the network namespace of a container node (started by the controller)
     #[command(hide = true)]

@@ -40,6 +40,7 @@ pub use nodes::command::run as run_command;
 pub use nodes::keeper::serve as keep_service;
 pub use nodes::links::serve as serve_packets;
 pub use nodes::policy::Policy;
+pub use nodes::port_owner::print_listeners;
 pub use nodes::power::{NO_POWER, PowerError, PowerSwitch};
 pub use nodes::selector::check as check_service;
 pub use nodes::words::Leftovers;

@@ -14,6 +14,10 @@ const NAME_BYTES_MAX: usize = 15;
 /// How many matches an error lists.
 const LISTED_MAX: usize = 8;
 
+/// What works without access to the sockets of the service.
+const OTHER_SELECTORS: &str = "set `runs` to its process name, pid-file:/PATH, unit:NAME or \
+                               container:NAME, or install the agent";
+
 /// Why a name does not stand for one service.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
 pub(super) enum DiscoveryError {
@@ -26,11 +30,13 @@ pub(super) enum DiscoveryError {
     Ambiguous { name: String, count: usize, listed: String },
     #[error("{0} is not running: start the service, or correct `runs`")]
     Stopped(String),
-    #[error(
-        "another user's process listens on port {0}, and only root can identify it: use unit:NAME, \
-         or an installed agent"
-    )]
+    #[error("the process that listens on port {0} is hidden from this login: {OTHER_SELECTORS}")]
     Hidden(u16),
+    #[error(
+        "another user's process listens on port {port}, and `sudo -n` could not identify it: \
+         {OTHER_SELECTORS} ({source})"
+    )]
+    SudoFailed { port: u16, source: ScriptError },
     #[error("`runs` matches process 1 or the run's own login, which faults must not touch")]
     OwnLogin,
     #[error(transparent)]
@@ -95,17 +101,16 @@ pub(super) fn of_pid_file(path: &str) -> Option<i32> {
     (file_age_s <= age_s + 2).then_some(pid)
 }
 
-/// The processes that listen on a TCP port, if they are one process tree.
-pub(super) fn listening_on(port: u16) -> Result<Vec<i32>, DiscoveryError> {
+/// The processes that this user can see listening on a TCP port; nothing if the port is closed.
+pub(super) fn visible_listeners(port: u16) -> Option<Vec<i32>> {
     let mut listeners = sockets("self");
     listeners.retain(|it| it.is_tcp && it.listens && it.local.port() == port);
     if listeners.is_empty() {
-        return Err(DiscoveryError::Stopped(format!("a server on port {port}")));
+        return None;
     }
     let listens =
         |pid: &i32| inodes(*pid).any(|inode| listeners.iter().any(|it| it.inode == inode));
-    let pids = one_tree(&format!("on port {port}"), all_processes().filter(listens).collect());
-    pids.map_err(|error| if error.is_down() { DiscoveryError::Hidden(port) } else { error })
+    Some(all_processes().filter(listens).collect())
 }
 
 /// The processes of this name in this network namespace, if they are one process tree.
@@ -121,7 +126,7 @@ pub(super) fn processes(name: &str) -> Result<Vec<i32>, DiscoveryError> {
     one_tree(name, all_processes().filter(matches).collect())
 }
 
-fn one_tree(name: &str, pids: Vec<i32>) -> Result<Vec<i32>, DiscoveryError> {
+pub(super) fn one_tree(name: &str, pids: Vec<i32>) -> Result<Vec<i32>, DiscoveryError> {
     // One that has just exited has no parent any more.
     let is_root = |pid: &i32| !ancestors(*pid).any(|it| pids.contains(&it)) && is_alive(*pid);
     let roots: Vec<i32> = pids.iter().copied().filter(is_root).collect();

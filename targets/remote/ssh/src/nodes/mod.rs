@@ -31,6 +31,7 @@ mod logs;
 pub(crate) mod network;
 pub(crate) mod pod;
 pub(crate) mod policy;
+pub(crate) mod port_owner;
 pub(crate) mod power;
 mod probes;
 pub(crate) mod reboot;

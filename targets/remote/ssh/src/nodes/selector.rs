@@ -6,6 +6,7 @@
 
 use super::command::{run_script, sudo};
 use super::discovery::{self, DiscoveryError};
+use super::port_owner;
 use crate::Running;
 use std::collections::BTreeSet;
 
@@ -87,7 +88,7 @@ impl Selector {
                     .ok_or_else(|| stopped(format!("the process of {path}")))?;
                 discovery::with_descendants(&[root])
             }
-            Self::Port(port) => discovery::with_descendants(&discovery::listening_on(*port)?),
+            Self::Port(port) => discovery::with_descendants(&port_owner::listening_on(*port)?),
             Self::Container(name) => {
                 let inspect = format!("docker container inspect -f '{{{{.State.Pid}}}}' {name}");
                 let pid = run_script(&inspect)
