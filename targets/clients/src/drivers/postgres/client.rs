@@ -191,11 +191,11 @@ impl PostgresClient {
             Session::open(stream, &address, *isolation, needs_tables.then_some(&self.plan.variety)),
         )
         .await;
-        opened.map_err(|_| "login timed out".to_owned())?.map_err(|refusal| {
+        opened.map_err(|_| "login timed out".to_owned())?.map_err(|error| {
             if let Some(tap) = tap {
-                tap.note("login".to_owned(), refusal.text().to_owned());
+                tap.note("login".to_owned(), error.to_string());
             }
-            refusal.of_login()
+            error.operation_error()
         })
     }
 }

@@ -78,13 +78,36 @@ impl Refusal {
     }
 
     /// The same error as the answer to a login.
-    pub(super) fn of_login(&self) -> String {
+    fn of_login(&self) -> String {
         if let Some(why) = super::super::transport::certificate_rejection(self) {
             return why.to_owned();
         }
         let in_vain = self.has_code(&LOGIN_IN_VAIN)
             || LOGIN_IN_VAIN_TEXTS.iter().any(|text| self.text.contains(text));
         if in_vain { format!("{LOGIN_REFUSED}{}", self.text) } else { self.text.clone() }
+    }
+}
+
+/// The step at which a session could not be opened. The same code means different things in each.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum OpenError {
+    #[error(transparent)]
+    Login(Refusal),
+    /// The server has accepted the login, and the session works without these settings.
+    #[error(transparent)]
+    OptionalSetting(Refusal),
+    #[error(transparent)]
+    Schema(Refusal),
+}
+
+impl OpenError {
+    /// The error of the operation that needed the session.
+    pub(super) fn operation_error(&self) -> String {
+        match self {
+            // An account that may not use the tables is as useless as a wrong password.
+            Self::Login(refusal) | Self::Schema(refusal) => refusal.of_login(),
+            Self::OptionalSetting(refusal) => refusal.text.clone(),
+        }
     }
 }
 

@@ -23,6 +23,8 @@ mod rows;
 mod schema;
 #[cfg(feature = "postgres")]
 mod session;
+#[cfg(all(test, feature = "postgres"))]
+mod session_tests;
 #[cfg(feature = "postgres")]
 mod stream;
 

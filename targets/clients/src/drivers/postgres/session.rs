@@ -11,7 +11,7 @@ use super::super::sql::transaction::{ErrorKind, Statements, Variety};
 use super::super::transport::Transport;
 use super::super::typed_request::TypedRequest;
 use super::address::Address;
-use super::errors::Refusal;
+use super::errors::{OpenError, Refusal};
 use super::rows::Rows;
 use super::schema;
 use super::stream::{Ration, Stream};
@@ -21,6 +21,7 @@ use targets_core::interfaces::kv::KvRequest;
 use targets_core::interfaces::txn::{Micro, TxnRequest};
 use targets_core::interfaces::{Reply, Request, Value};
 use tokio::task::JoinHandle;
+use tokio_postgres::error::{DbError, Severity};
 use tokio_postgres::{Client, NoTls};
 
 /// Set in every transaction, unless the server lacks a setting or the user may not change it.
@@ -79,9 +80,10 @@ impl Session {
         address: &Address,
         isolation: Isolation,
         tables: Option<&Variety>,
-    ) -> Result<Self, Refusal> {
+    ) -> Result<Self, OpenError> {
         let (stream, ration) = Stream::new(socket);
-        let (client, connection) = address.config.connect_raw(stream, NoTls).await?;
+        let login = address.config.connect_raw(stream, NoTls).await;
+        let (client, connection) = login.map_err(|error| OpenError::Login(error.into()))?;
         let driving = async {
             // What ends it is also said to whoever waits for an answer.
             let _ = connection.await;
@@ -95,19 +97,27 @@ impl Session {
         let begin = format!("BEGIN ISOLATION LEVEL {level}");
         let mut session = Self { client, ration, begin, connection };
         let Some(variety) = tables else { return Ok(session) };
+        session.adopt_permitted_settings().await.map_err(OpenError::OptionalSetting)?;
+        schema::create_if_missing(&session.client).await.map_err(OpenError::Schema)?;
+        variety.create_tables(&mut &session).await.map_err(OpenError::Schema)?;
+        Ok(session)
+    }
+
+    /// Tries each of [`TRANSACTION_SETTINGS`]. It fails only if the connection ends.
+    async fn adopt_permitted_settings(&mut self) -> Result<(), Refusal> {
+        let keeps_session = |error: &DbError| {
+            !matches!(error.parsed_severity(), Some(Severity::Fatal | Severity::Panic))
+        };
         for setting in TRANSACTION_SETTINGS {
-            let tried = session.client.batch_execute(&format!("BEGIN; {setting}; ROLLBACK")).await;
-            match tried {
-                Ok(()) => session.begin = format!("{}; {setting}", session.begin),
-                Err(error) if error.code().is_some() => {
-                    session.roll_back().await.map_err(|_| error)?;
+            match self.client.batch_execute(&format!("BEGIN; {setting}; ROLLBACK")).await {
+                Ok(()) => self.begin = format!("{}; {setting}", self.begin),
+                Err(error) if error.as_db_error().is_some_and(keeps_session) => {
+                    self.roll_back().await?;
                 }
                 Err(error) => return Err(error.into()),
             }
         }
-        schema::create_if_missing(&session.client).await?;
-        variety.create_tables(&mut &session).await?;
-        Ok(session)
+        Ok(())
     }
 
     pub(super) fn is_closed(&self) -> bool {
