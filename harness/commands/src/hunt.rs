@@ -19,7 +19,7 @@ use harness_run::needs;
 use harness_run::runner::interrupt::Interrupts;
 use harness_search::execution::runner::Runner;
 use harness_search::findings::known::{KnownFinding, changed_settings};
-use harness_search::findings::known_file;
+use harness_search::findings::{known_directory, known_file};
 use harness_search::hunt::Hunt;
 use harness_search::state::corpus_directory::CorpusDirectory;
 use harness_search::state::directory;
@@ -61,6 +61,8 @@ pub(super) struct Settings {
     stops_on_violation: bool,
     cases_max: u64,
     known: Vec<KnownFinding>,
+    /// Says that the directory of `--known` does not exist.
+    absent_known_note: Option<String>,
     /// What the runs of their scenarios take from the hunt.
     system: SystemUnderTest,
     common: PartialSpec,
@@ -88,7 +90,8 @@ pub(super) fn search(
     journal.accepted_codes.clone_from(&base.spec.accept_warnings);
     journal.set_known(&settings.known);
     let record_notes = corpus.as_ref().map(|it| it.read_findings(&mut journal)).unwrap_or_default();
-    let notes = Vec::from_iter(note.into_iter().chain(record_notes));
+    let notes = note.into_iter().chain(record_notes).chain(settings.absent_known_note.clone());
+    let notes = Vec::from_iter(notes);
     // An exploration tries the steps of its known findings anyway.
     let known_cases =
         if base.is_exec() { Vec::new() } else { settings.rechecked_cases(&mut journal) };
@@ -308,7 +311,9 @@ impl Settings {
         if flags.known.is_some() && base.runs_in_memory() {
             return refuse("--known is not supported for a simulated bundled system".into());
         }
-        let mut known = read_known(flags.known.as_deref(), system)?;
+        let known_path = flags.known.as_deref();
+        let absent_known_note = known_path.map_or(Ok(None), known_directory::note_if_absent)?;
+        let mut known = read_known(known_path.filter(|_| absent_known_note.is_none()), system)?;
         known.retain(|entry| entry.test().is_empty());
         let stops_on_violation =
             flags.stop_on.is_some() || base.runs_in_memory() && !args.keep_going;
@@ -321,6 +326,7 @@ impl Settings {
             stops_on_violation,
             cases_max,
             known,
+            absent_known_note,
             system,
             common,
             warnings,
@@ -351,6 +357,7 @@ impl Settings {
             stops_on_violation: false,
             cases_max: u64::MAX,
             known,
+            absent_known_note: None,
             system,
             common: PartialSpec::default(),
             warnings: Vec::new(),

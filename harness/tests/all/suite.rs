@@ -3,6 +3,7 @@
 #![allow(clippy::unwrap_used, reason = "helpers of tests may panic as tests do")]
 
 mod examples;
+mod hunts;
 mod pages;
 mod parts;
 mod warnings;

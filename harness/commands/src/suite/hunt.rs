@@ -1,11 +1,14 @@
 //! A test that is a hunt.
 
 use super::attempt::{Attempt, LOG, without_verdict};
+use super::hunt_progress::HuntProgress;
 use checkers_core::reason::Reason;
 use harness_case::suite::Test;
 use harness_config::exit::Ending;
+use harness_config::terminal::screen::{harmless, say};
 use harness_config::terminal::shell;
 use harness_run::executor::{self, ExecutionError};
+use harness_search::findings::known_directory;
 use harness_search::output::reported::Reported;
 use harness_search::output::summary::PAGE;
 use harness_search::state::journal::Journal;
@@ -37,8 +40,26 @@ pub(super) fn words(test: &Test, store: &Path) -> Option<Vec<String>> {
     Some([&own[..], &environment, &of_hunt, &["--".to_owned()], &flags].concat())
 }
 
-pub(super) fn attempt(test: &Test, store: &Path, cancelled: &dyn Fn() -> bool) -> Option<Attempt> {
-    let execution = match executor::execute_words(&words(test, store)?, store, LOG, cancelled) {
+/// The hunt prints this note too, but only to its own log.
+fn absent_known_note(test: &Test) -> Option<String> {
+    let path = test.words.iter().find_map(|word| word.strip_prefix("--known="))?;
+    known_directory::note_if_absent(Path::new(path)).ok()?
+}
+
+pub(super) fn attempt(
+    test: &Test,
+    store: &Path,
+    cancelled: &dyn Fn() -> bool,
+    show_progress: &dyn Fn(String),
+) -> Option<Attempt> {
+    let (command, known_note) = (words(test, store)?, absent_known_note(test));
+    known_note.iter().for_each(|note| say(&format!("NOTE: {}: {note}", harmless(&test.name))));
+    let progress = HuntProgress::of(store);
+    let poll = || {
+        progress.poll().into_iter().for_each(show_progress);
+        cancelled()
+    };
+    let execution = match executor::execute_words(&command, store, LOG, &poll) {
         Ok(execution) => execution,
         Err(ExecutionError::Exited { last_lines, .. }) => {
             return Some(without_verdict(&last_lines));
@@ -65,7 +86,7 @@ pub(super) fn attempt(test: &Test, store: &Path, cancelled: &dyn Fn() -> bool) -
             .collect(),
     };
     let mut warnings = journal.coded_warnings();
-    warnings.note(Reason::KnownFinding, journal.known_lines());
+    warnings.note(Reason::KnownFinding, journal.known_lines().chain(known_note));
     warnings.reasons.extend(journal.reason_codes.keys().filter(|_| verdict == "unknown"));
     Some(Attempt {
         verdict: Some(verdict),

@@ -12,6 +12,7 @@ mod attempt;
 mod details;
 mod github;
 mod hunt;
+mod hunt_progress;
 mod selection;
 mod verify;
 
@@ -175,11 +176,12 @@ impl Suite<'_> {
         // What an earlier suite left in this place is not what this test does.
         let _ = fs::remove_dir_all(&store);
         let running = format!("running {}", harmless(&test.name));
-        let _activity = Activity::begin(harness_config::terminal::Progress::Auto, &running);
+        let activity = Activity::begin(harness_config::terminal::Progress::Auto, &running);
+        let show_progress = |line: String| activity.update(format!("{running}: {line}"));
         let mut retried = Vec::new();
         let attempt = loop {
             let cancelled = || self.interrupts.interrupted();
-            let attempt = hunt::attempt(test, &store, &cancelled)
+            let attempt = hunt::attempt(test, &store, &cancelled, &show_progress)
                 .or_else(|| verify::attempt(test, &store, &cancelled))
                 .unwrap_or_else(|| attempt::attempt(&self.options[&test.name], &store, &cancelled));
             let is_expected = attempt.verdict == Some(test.expect.as_str());

@@ -438,7 +438,7 @@ impl Journal {
         reasons
     }
 
-    pub(crate) fn progress_line(&self) -> String {
+    pub fn progress_line(&self) -> String {
         let ((tried, pairs), (reached, missed)) = (self.pairs(), self.places());
         let (covered, all) = (tried + reached.len(), pairs + reached.len() + missed.len());
         let findings = count(self.distinct().len() as u64, "finding");
