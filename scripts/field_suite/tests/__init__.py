@@ -1,0 +1,1 @@
+"""Run with: python3 -B -m unittest discover --start-directory scripts"""
