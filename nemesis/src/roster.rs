@@ -11,6 +11,9 @@ use targets_core::node_settings::PerNodeSetting;
 pub struct Roster {
     /// Every node.
     pub labels: Vec<NodeLabel>,
+    /// The host of each node, if steps may name it. Parsed steps have the node's name instead.
+    #[doc(hidden)]
+    pub hosts: Vec<String>,
     /// The nodes that can lead or follow.
     pub candidates: Vec<NodeId>,
     /// The nodes that only a step that names them may touch.

@@ -81,7 +81,8 @@ impl TestCase {
             None => claim_with(target, workload.interface, &options).unwrap_or(claim),
         };
         let roster = nodes::roster(nodes::description(target, &config).as_ref(), &spec);
-        scenarios::inline(&mut spec, &roster)?;
+        let hosts = || environment.backend.host_names(environment.argument(), system);
+        scenarios::inline(&mut spec, &roster, hosts)?;
         let refuse = |error: &dyn std::fmt::Display, on: &str| {
             Failure::Usage(format!("--faults {}{on}: {error}", spec.faults.join(",")))
         };

@@ -176,12 +176,22 @@ impl TestCase {
 }
 
 /// Replaces the value of `--scenario` by its steps on one line, which is how a run stores them.
-pub(super) fn inline(spec: &mut CaseSpec, roster: &Roster) -> Result<(), Failure> {
-    let scenario = match spec.scenario.as_deref() {
+pub(super) fn inline(
+    spec: &mut CaseSpec,
+    roster: &Roster,
+    host_names: impl FnOnce() -> Result<Vec<String>, Failure>,
+) -> Result<(), Failure> {
+    let (origin, text) = match spec.scenario.as_deref() {
         None => return Ok(()),
-        Some(path) if is_path(path) => parse(path, &read(path)?, roster)?,
-        Some(text) => parse("--scenario", text, roster)?,
+        Some(path) if is_path(path) => (path, read(path)?),
+        Some(text) => ("--scenario", text.to_owned()),
     };
+    // Stored steps never name a host, so a stored run does not need its inventory.
+    let scenario = parse(origin, &text, roster).or_else(|_| {
+        let mut roster = roster.clone();
+        roster.hosts = host_names()?;
+        parse(origin, &text, &roster)
+    })?;
     // The last semicolon keeps a single word from being taken for a file.
     let end = if scenario.lines().concat().contains(' ') { "" } else { ";" };
     spec.scenario = Some(scenario.lines().join("; ") + end);

@@ -171,8 +171,10 @@ impl TestCase {
         if text.is_empty() {
             return Ok(Scenario::default());
         }
+        let mut roster = roster.clone();
+        roster.hosts = site.guard.as_ref().map(|guard| guard.host_names()).unwrap_or_default();
         let steps =
-            Scenario::parse(text, roster).map_err(|error| format!("`{text:.200}`: {error}"))?;
+            Scenario::parse(text, &roster).map_err(|error| format!("`{text:.200}`: {error}"))?;
         let selection = roster.select_faults(&self.spec.faults).map_err(|it| it.to_string())?;
         let why_not = |fault: &FaultType| {
             let Nodes::Real { deployment, .. } = &site.nodes else { return None };

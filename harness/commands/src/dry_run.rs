@@ -1,10 +1,13 @@
 //! `tribunal run --dry-run`: the nodes and the faults of a run, which is not started.
 
+mod login;
+mod max_down;
+
 use checkers_core::reason::Reason;
 use harness_case::{TestCase, leader_faults};
 use harness_config::exit::{Ending, Failure};
 use harness_config::terminal::output::tell;
-use harness_config::terminal::screen::{self, listing, say};
+use harness_config::terminal::screen::{self, harmless, listing, say};
 use harness_config::terminal::shell;
 use harness_run::trial::warnings::add_ignored_settings;
 use nemesis::registry::display_name;
@@ -29,15 +32,20 @@ pub(super) fn dry_run(mut case: TestCase) -> Result<Ending, Failure> {
         [label.name.clone(), label.role.clone(), yes_or_no(has_clients), yes_or_no(has_faults)]
     };
     let nodes: Vec<_> = (0..).map(NodeId).zip(&roster.labels).map(row).collect();
-    say(&listing(["node", "role", "clients", "faults"], &nodes));
-    preview.iter().chain(&services).for_each(|text| say(&format!("\n{text}")));
+    let hosts = case.environment.backend.host_names(case.environment.argument(), case.system)?;
+    say(&node_table(&nodes, &hosts));
+    preview.text.iter().chain(&services).for_each(|text| say(&format!("\n{text}")));
+    if let Some(result) = login::check(case, preview.service_addresses.as_ref())? {
+        say(&format!("\nlogin: {result}"));
+    }
     let plan = harness_run::verdict::fault_coverage::plan_with_named_faults(case, &case.faults)?;
     let scenarios = case.initial_scenarios()?;
     let (seed, seconds) = (case.seed.0, case.spec.time.as_secs_f64());
     say(&format!("\nfaults for seed {seed}, over {seconds} s:"));
     for mut planned in plan.iter().cloned() {
         planned.fault = display_name(&planned.fault).to_owned();
-        say(&format!("  {planned}"));
+        let remark = preview.max_down.and_then(|limit| max_down::remark(&planned, &plan, limit));
+        say(&format!("  {planned}{}", remark.unwrap_or_default()));
     }
     for scenario in &scenarios {
         say(&format!("  scenario steps:\n    {}", scenario.lines().join("\n    ")));
@@ -45,6 +53,7 @@ pub(super) fn dry_run(mut case: TestCase) -> Result<Ending, Failure> {
     if plan.is_empty() && scenarios.is_empty() {
         say("  none");
     }
+    preview.max_down.iter().for_each(|limit| say(&max_down::rule(*limit)));
     case.spec.branch.iter().for_each(|branch| say(&format!("  until --branch {branch}")));
     say(&format!(
         "{}\nnothing was started. To run this: {}",
@@ -56,4 +65,16 @@ pub(super) fn dry_run(mut case: TestCase) -> Result<Ending, Failure> {
         return Ok(Ending::Unknown);
     }
     Ok(Ending::Valid)
+}
+
+/// Has a column of hosts if the environment names any.
+fn node_table(nodes: &[[String; 4]], hosts: &[String]) -> String {
+    if hosts.is_empty() {
+        return listing(["node", "role", "clients", "faults"], nodes);
+    }
+    let with_host = |([name, role, clients, faults], host): ([String; 4], &String)| {
+        [name, harmless(host), role, clients, faults]
+    };
+    let rows = Vec::from_iter(nodes.iter().cloned().zip(hosts).map(with_host));
+    listing(["node", "host", "role", "clients", "faults"], &rows)
 }

@@ -10,7 +10,7 @@ use harness_store::log_excerpts::log_end;
 use std::net::SocketAddr;
 use std::path::Path;
 use std::sync::Arc;
-use targets::external::greeting::await_answers_unless;
+use targets::external::greeting::await_answers_to;
 use targets_core::remote_client::ClientOptions;
 use targets_core::system::ClientSeat;
 
@@ -26,10 +26,11 @@ pub fn greet(
     interrupted: &dyn Fn() -> bool,
 ) -> Result<(), Failure> {
     let interface = case.client_interface();
+    let Some(op) = look(interface) else { return Ok(()) };
     let options = ClientOptions { op_timeout: case.spec.op_timeout, ..Default::default() };
     let seat = ClientSeat { interface, addresses, options, log, tap: None };
     let nodes = case.initial_client_nodes();
-    let silence = await_answers_unless(case.target.system, seat, nodes, Some(interrupted));
+    let silence = await_answers_to(&op, case.target.system, seat, nodes, Some(interrupted));
     let Some(silence) = silence.map_err(Failure::SetUp)? else {
         return Ok(());
     };

@@ -1,9 +1,11 @@
 //! `--on ssh:...` against hosts that are network namespaces of this machine, each with an SSH
 //! server of its own. It takes root, sshd and ip.
 
+mod dry_run;
 mod existing_service;
 mod guard_rails;
 mod heal;
+mod inventory;
 mod logins;
 mod power;
 mod readme;

@@ -12,6 +12,7 @@
 //! ```
 
 mod event;
+mod hosts;
 mod parameters;
 mod service;
 
@@ -21,6 +22,7 @@ use crate::catalogue;
 use crate::fault::Fault;
 use crate::registry::{self, FaultType, Feature};
 use crate::settings::{ChangeError, ClusterSettings};
+use hosts::HostWords;
 use std::ops::Range;
 use targets_core::links::NodeId;
 use targets_core::node_names::selectors;
@@ -88,7 +90,8 @@ impl Scenario {
             code.flat_map(|line| line.split(';')).map(str::trim).filter(|it| !it.is_empty());
         let (mut steps, mut has_faults) = (Vec::new(), false);
         for step in written {
-            let mut words = Words { whole: text, rest: step, roster };
+            let host_words = &HostWords::default();
+            let mut words = Words { whole: text, rest: step, roster, host_words };
             if steps.len() == STEPS_MAX {
                 return Err(words.error(step, format!("a scenario has at most {STEPS_MAX} steps")));
             }
@@ -98,6 +101,7 @@ impl Scenario {
                 StepKind::Heal | StepKind::Audit { .. } => has_faults = false,
                 _ => {}
             }
+            let step = host_words.replace_in(step, roster);
             steps.push(Step { text: step.split_whitespace().collect::<Vec<_>>().join(" "), kind });
         }
         match steps.is_empty() {
@@ -125,7 +129,7 @@ pub(super) fn is_free_name(name: &str) -> bool {
 
 /// Reads a target by itself.
 pub(super) fn target(text: &str, roster: &Roster) -> Result<Target, ScenarioError> {
-    let mut words = Words { whole: text, rest: text, roster };
+    let mut words = Words { whole: text, rest: text, roster, host_words: &HostWords::default() };
     let target = words.target()?;
     words.end().map(|()| target)
 }
@@ -145,6 +149,7 @@ struct Words<'a> {
     whole: &'a str,
     rest: &'a str,
     roster: &'a Roster,
+    host_words: &'a HostWords,
 }
 
 type Parsed<T> = Result<T, ScenarioError>;
@@ -481,7 +486,7 @@ impl<'a> Words<'a> {
         let mut nodes = Vec::new();
         while nodes.is_empty() || !self.is_after_nodes() {
             let name = self.next();
-            let named = NodeId::select(&self.roster.labels, name);
+            let named = self.select(name);
             if name.is_empty() {
                 return Err(self.error(
                     name,
@@ -490,6 +495,7 @@ impl<'a> Words<'a> {
             }
             if named.is_empty() {
                 let mut known = selectors(&self.roster.labels);
+                known.extend_from_slice(&self.roster.hosts);
                 known.extend(["leader", "follower"].map(String::from));
                 return Err(self.error(name, unknown_name("node or role", name, &known)));
             }

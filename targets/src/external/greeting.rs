@@ -75,18 +75,18 @@ pub fn await_answers(
     seat: ClientSeat<'_>,
     nodes: u8,
 ) -> Result<Option<Silence>, String> {
-    await_answers_unless(system, seat, nodes, None)
+    look(seat.interface).map_or(Ok(None), |op| await_answers_to(&op, system, seat, nodes, None))
 }
 
-/// The same, but it gives up without an error as soon as the run is `interrupted`.
+/// The same with any request. It gives up without an error as soon as the run is `interrupted`.
 #[doc(hidden)]
-pub fn await_answers_unless(
+pub fn await_answers_to(
+    op: &Op,
     system: &dyn System,
     seat: ClientSeat<'_>,
     nodes: u8,
     interrupted: Option<&dyn Fn() -> bool>,
 ) -> Result<Option<Silence>, String> {
-    let Some(op) = look(seat.interface) else { return Ok(None) };
     let tap = Tap::default();
     let mut clients = system.clients(&ClientSeat { tap: Some(&tap), ..seat }, 1)?;
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
@@ -97,9 +97,9 @@ pub fn await_answers_unless(
         loop {
             let mut last = None;
             for node in (0..nodes).map(NodeId) {
-                let outcome = clients[0].invoke(node, &op).await;
+                let outcome = clients[0].invoke(node, op).await;
                 let response = tap.take().pop().map(|(_, response)| response);
-                if response.is_some() {
+                if response.is_some() || matches!(outcome, Outcome::Ok(_)) {
                     silent.retain(|other| *other != node);
                 }
                 let has_no_client = tap.take_no_client();

@@ -40,6 +40,11 @@ pub trait Guard: std::fmt::Debug + Send + Sync {
     /// Makes sure that the environment is as it was, and gives what is wrong.
     fn finish(&self, run: &RunDir, is_healed: &mut bool) -> Vec<String>;
 
+    /// The host of each node, if the user has named the hosts.
+    fn host_names(&self) -> Vec<String> {
+        Vec::new()
+    }
+
     /// What happened in the environment that the reader should know.
     fn notes(&self) -> Vec<String> {
         Vec::new()

@@ -30,6 +30,7 @@ use harness_store::RunDir;
 use nemesis::fault::Need;
 use nemesis::ledger::Mode;
 use nemesis::registry::FaultType;
+use std::net::SocketAddr;
 use std::path::Path;
 use std::process::ExitCode;
 use std::sync::{Arc, OnceLock};
@@ -171,13 +172,22 @@ pub trait Backend: Sync {
         ssh::refuse_running_service(system)
     }
 
+    /// The host of each node, if the argument names hosts. It connects to none.
+    fn host_names(
+        &self,
+        _argument: Option<&str>,
+        _system: SystemUnderTest,
+    ) -> Result<Vec<String>, Failure> {
+        Ok(Vec::new())
+    }
+
     /// `run --dry-run`: what a run would touch that exists already.
     fn preview(
         &self,
         _argument: Option<&str>,
         _system: SystemUnderTest,
-    ) -> Result<Option<String>, Failure> {
-        Ok(None)
+    ) -> Result<Preview, Failure> {
+        Ok(Preview::default())
     }
 
     /// The same for services that the flags name. It refuses those that a run would refuse.
@@ -227,6 +237,17 @@ pub trait Backend: Sync {
 fn rebase_file(argument: &str, directory: &Path) -> String {
     let file = directory.join(argument);
     if file.is_file() { file.display().to_string() } else { argument.to_owned() }
+}
+
+/// What a dry run learns about an environment.
+#[derive(Debug, Default)]
+pub struct Preview {
+    /// What a run would touch.
+    pub text: Option<String>,
+    /// The most nodes that may be stopped or paused at once.
+    pub max_down: Option<u8>,
+    /// Where clients reach an existing service, until this process ends.
+    pub service_addresses: Option<Arc<[SocketAddr]>>,
 }
 
 /// What a backend prepares for.

@@ -3,7 +3,7 @@
 
 use super::existing_service::on;
 use super::{HOSTS, Staging, run, within};
-use crate::real_servers::require_etcd;
+use crate::real_servers::{require_etcd, require_openssl};
 use crate::slow::tutorial::code_lines;
 use crate::support::output_defaults::as_for_users;
 use crate::your_system::said;
@@ -22,8 +22,8 @@ type Expectation = (&'static str, &'static str, i32, &'static str);
 const BUNDLED: &[Expectation] = &[
     ("run raft --faults partition,clock", SHORTER, 0, "\nVALID: raft"),
     ("run paxos", SHORTER, 0, "\nVALID: paxos"),
-    ("run raft --on ssh", SHORTER, 0, "\nVALID: raft"),
 ];
+const ON_HOSTS: &[Expectation] = &[("run raft --on ssh", SHORTER, 0, "\nVALID: raft")];
 const REDIS: &[Expectation] =
     &[("run suites/redis", "--rate 100 --check converge-within=15s", 1, "INVALID: redis-sentinel")];
 const DOCKER: &[Expectation] = &[("suite", "--filter two-phase-commit&clock", 0, "1 passed")];
@@ -33,6 +33,18 @@ const ETCD: &[Expectation] = &[
     ("run\n", SHORTER, 0, "\nVALID: etcd"),
     ("hunt", "--cases 1 --threads 1 --rate 100 --faults pause-one", 0, "nothing found"),
 ];
+
+/// Replaces the link to the examples with a copy that has the certificate of the hosts.
+const CERTIFY: &str = "
+    mv examples linked; mkdir examples; cp -r linked/staging examples
+    openssl req -x509 -newkey rsa:2048 -nodes -days 2 -subj /CN=etcd -keyout server.key \
+        -addext subjectAltName=IP:10.98.0.2,IP:10.98.0.3,IP:10.98.0.4 -out examples/staging/ca.pem";
+
+const ADD_USERS: &str = "
+    ctl='etcdctl --endpoints 127.0.0.1:2378 --dial-timeout 30s --command-timeout 30s'
+    $ctl user add root:root; $ctl user grant-role root root
+    $ctl user add tester:sesame; $ctl role add tester; $ctl user grant-role tester tester
+    $ctl role grant-permission tester --prefix readwrite tribunal/; $ctl auth enable";
 
 /// The arguments of each `tribunal` command, with a line break after them.
 fn commands() -> BTreeSet<String> {
@@ -71,6 +83,12 @@ fn set_up() -> Option<Staging> {
     Some(staging)
 }
 
+fn require_links(staging: &Staging) -> bool {
+    let (_, hosts) = staging.said("inventory examples/staging/hosts.toml");
+    let refusal = hosts.lines().find(|line| line.contains("links REFUSED"));
+    require(Prerequisite::PacketQueue, refusal.map(str::to_owned))
+}
+
 fn check(staging: &Staging, expectations: &[Expectation]) {
     for (start, flags, code, expected) in expectations {
         let command = commands().into_iter().find(|it| it.starts_with(start)).expect(start);
@@ -87,10 +105,10 @@ fn check(staging: &Staging, expectations: &[Expectation]) {
 
 #[test]
 fn every_command_has_a_test_and_the_files_are_shown_whole() {
-    assert_eq!(commands().len(), [BUNDLED, REDIS, DOCKER, STAGING, ETCD].concat().len());
+    assert_eq!(commands().len(), [BUNDLED, ON_HOSTS, REDIS, DOCKER, STAGING, ETCD].concat().len());
     let files = [
-        include_str!("../../../../examples/staging/etcd.toml"),
         include_str!("../../../../examples/staging/hosts.toml"),
+        include_str!("../../../../examples/staging/etcd.toml"),
     ];
     let lines = files.into_iter().flat_map(|file| file.lines().skip(2));
     assert_eq!(code_lines(QUICKSTART, "toml"), Vec::from_iter(lines));
@@ -100,6 +118,9 @@ fn every_command_has_a_test_and_the_files_are_shown_whole() {
 fn the_bundled_systems_are_valid() {
     if let Some(staging) = set_up() {
         check(&staging, BUNDLED);
+        if require_links(&staging) {
+            check(&staging, ON_HOSTS);
+        }
     }
 }
 
@@ -135,18 +156,27 @@ fn the_system_file_for_etcd_is_complete() {
 
 #[test]
 fn a_staging_test_is_previewed() {
-    let Some(mut staging) = require_etcd().then(set_up).flatten() else { return };
+    let can_run = require_etcd() && require_openssl();
+    let Some(mut staging) = can_run.then(set_up).flatten() else { return };
+    staging.write("certify.sh", CERTIFY);
+    staging.write("users.sh", ADD_USERS);
+    let directory = staging.folder.path().to_owned();
+    let succeeds = |host: &str, words: &str| {
+        on(host, words).current_dir(&directory).output().is_ok_and(|it| it.status.success())
+    };
+    assert!(succeeds("a", "sh -e certify.sh"));
     for host in HOSTS {
-        let urls =
-            "--listen-client-urls http://0.0.0.0:2379 --advertise-client-urls http://0.0.0.0:2379";
-        staging.start_server(host, &format!("etcd --name {host} {urls}"));
-        assert!(within(60, || on(host, "etcdctl endpoint health")
-            .output()
-            .is_ok_and(|it| it.status.success())));
+        let flags = "--listen-client-urls https://0.0.0.0:2379,http://127.0.0.1:2378 \
+                     --advertise-client-urls https://0.0.0.0:2379 --bcrypt-cost 4 \
+                     --cert-file examples/staging/ca.pem --key-file server.key";
+        staging.start_server(host, &format!("etcd --name {host} {flags}"));
+        assert!(within(60, || succeeds(
+            host,
+            "etcdctl --endpoints 127.0.0.1:2378 endpoint health"
+        )));
+        assert!(succeeds(host, "sh -e users.sh"));
     }
-    let (_, hosts) = staging.said("inventory examples/staging/hosts.toml");
-    let refusal = hosts.lines().find(|line| line.contains("links REFUSED"));
-    if require(Prerequisite::PacketQueue, refusal.map(str::to_owned)) {
+    if require_links(&staging) {
         check(&staging, STAGING);
     }
 }

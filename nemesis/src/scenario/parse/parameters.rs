@@ -11,7 +11,7 @@ use crate::shape::Shape;
 use serde::Deserialize;
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
-use targets_core::links::{Link, NodeId};
+use targets_core::links::Link;
 use targets_core::user_input::unknown_name;
 
 impl Words<'_> {
@@ -108,8 +108,9 @@ impl Words<'_> {
         if self.take(&["all"]) {
             (nodes, forms) = (self.roster.victims(), vec![json!("everywhere")]);
         }
-        while !self.peek().is_empty() && self.is_name(self.peek()) {
-            for node in NodeId::select(&self.roster.labels, self.next()) {
+        while !self.peek().is_empty() && self.selects_nodes(self.peek()) {
+            let word = self.next();
+            for node in self.select(word) {
                 nodes.extend((!nodes.contains(&node)).then_some(node));
             }
         }

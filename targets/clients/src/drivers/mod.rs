@@ -211,6 +211,12 @@ pub trait ClientDriver: Debug + Sync {
         self.starts_processes()
     }
 
+    /// Whether even a read may change the system, for example by creating a missing table.
+    #[doc(hidden)]
+    fn reads_may_write(&self, _client: &ClientConfig) -> bool {
+        self.creates_schema() || self.starts_processes()
+    }
+
     /// Whether its clients are child processes, whose errors are in [`Connection::log`].
     fn starts_processes(&self) -> bool {
         false

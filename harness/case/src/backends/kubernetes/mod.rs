@@ -135,8 +135,9 @@ impl Backend for Kubernetes {
         &self,
         argument: Option<&str>,
         system: SystemUnderTest,
-    ) -> Result<Option<String>, Failure> {
-        preview(&ClusterFile::find(argument)?, system).map(Some)
+    ) -> Result<super::Preview, Failure> {
+        let text = Some(preview(&ClusterFile::find(argument)?, system)?);
+        Ok(super::Preview { text, ..super::Preview::default() })
     }
 
     fn recovery_file(&self) -> Option<&'static str> {

@@ -3,7 +3,7 @@
 use super::guard::HostGuard;
 use super::inventory::Inventory;
 use super::running_service;
-use crate::backends::guard::{Guard, require_healthy};
+use crate::backends::guard::require_healthy;
 use crate::backends::{Launch, Site};
 use harness_config::exit::Failure;
 use harness_config::system_file::SystemUnderTest;
@@ -22,7 +22,21 @@ pub(super) fn connect(launch: &Launch<'_>) -> Result<Site, Failure> {
     let inventory = assigned(launch.argument.unwrap_or_default(), launch.system)?;
     inventory.is_open_now()?;
     require_healthy(inventory.health.as_ref())?;
-    let (running, load_balancer) = (running_service(launch.system), load_balancer(launch.system)?);
+    let (guard, notes) = attach(inventory, launch.system, launch.tag)?;
+    let (hosts, warning) = (guard.hosts, Some(notes.join("\n")).filter(|it| !it.is_empty()));
+    let site =
+        Site::real(format!("ssh ({} hosts)", hosts.hosts.len()), Arc::new(hosts), launch.tag);
+    Ok(Site { warning, guard: Some(Arc::new(guard)), ..site })
+}
+
+/// Starts the agents, and verifies that clients would reach these hosts and no others. It does not
+/// change the service. Also gives what the user should know about the routes.
+pub(super) fn attach(
+    inventory: Inventory,
+    system: SystemUnderTest,
+    tag: &str,
+) -> Result<(HostGuard, Vec<String>), Failure> {
+    let (running, load_balancer) = (running_service(system), load_balancer(system)?);
     let mut found = reach_all(&inventory)?;
     let mut notes = Vec::new();
     if let Some(running) = &running {
@@ -42,22 +56,16 @@ pub(super) fn connect(launch: &Launch<'_>) -> Result<Site, Failure> {
             "clients connect to {address}, so the history does not record which node responded"
         ));
     } else if !through.is_empty() {
-        found.iter().try_for_each(|host| check_tunnel(host, launch.system))?;
+        found.iter().try_for_each(|host| check_tunnel(host, system))?;
         notes.push(format!(
             "clients reach {} through an SSH tunnel because there is no direct route",
             through.join(", ")
         ));
     }
-    let hosts = Hosts { hosts: found, tag: launch.tag.to_owned(), running };
+    let hosts = Hosts { hosts: found, tag: tag.to_owned(), running };
     let hosts: &'static Hosts = Box::leak(Box::new(hosts));
     let Inventory { health, max_down, .. } = inventory;
-    let guard: Option<Arc<dyn Guard>> =
-        Some(Arc::new(HostGuard { hosts, health, max_down, load_balancer }));
-    let (name, warning) = (
-        format!("ssh ({} hosts)", hosts.hosts.len()),
-        Some(notes.join("\n")).filter(|it| !it.is_empty()),
-    );
-    Ok(Site { warning, guard, ..Site::real(name, Arc::new(hosts), launch.tag) })
+    Ok((HostGuard { hosts, health, max_down, load_balancer }, notes))
 }
 
 /// The inventory with its hosts in the order of the system's nodes, each with its service and port.
@@ -119,7 +127,7 @@ pub(super) fn reach(inventory: &Inventory) -> Vec<(&str, Result<Host, String>)> 
     })
 }
 
-pub(super) fn reach_all(inventory: &Inventory) -> Result<Vec<Host>, Failure> {
+fn reach_all(inventory: &Inventory) -> Result<Vec<Host>, Failure> {
     let (mut found, mut refused) = (Vec::new(), Vec::new());
     for (name, host) in reach(inventory) {
         match host {

@@ -45,6 +45,10 @@ impl Guard for HostGuard {
             (self.hosts.running.is_some(), self.max_down);
     }
 
+    fn host_names(&self) -> Vec<String> {
+        self.hosts.hosts.iter().map(|host| host.name.clone()).collect()
+    }
+
     fn balanced_addresses(&self) -> Option<Arc<[SocketAddr]>> {
         Some(vec![self.load_balancer?; self.hosts.hosts.len()].into())
     }

@@ -9,7 +9,7 @@ mod preview;
 mod recovery;
 
 use super::guard::Finding;
-use super::{Backend, Launch, Preparation};
+use super::{Backend, Launch, Preparation, Preview};
 use connect::{connect, reach};
 use harness_config::CaseSpec;
 use harness_config::exit::{Ending, Failure};
@@ -57,12 +57,17 @@ impl Backend for Ssh {
         inventory(hosts, false, None)
     }
 
-    fn preview(
+    fn host_names(
         &self,
         argument: Option<&str>,
         system: SystemUnderTest,
-    ) -> Result<Option<String>, Failure> {
-        preview::of_service(argument.unwrap_or_default(), system)
+    ) -> Result<Vec<String>, Failure> {
+        let inventory = connect::assigned(argument.unwrap_or_default(), system)?;
+        Ok(inventory.hosts.into_iter().map(|host| host.name).collect())
+    }
+
+    fn preview(&self, argument: Option<&str>, system: SystemUnderTest) -> Result<Preview, Failure> {
+        preview::of_run(argument.unwrap_or_default(), system)
     }
 
     fn takes_argument(&self) -> bool {

@@ -1,26 +1,38 @@
 //! What a run would touch on the hosts, and what an administrator installs to allow only that.
 
-use super::connect::{assigned, dependents_notice, reach_all};
+use super::connect::{assigned, attach, dependents_notice};
 use super::running_service;
+use crate::backends::Preview;
+use crate::backends::guard::Guard;
 use harness_config::exit::Failure;
 use harness_config::system_file::SystemUnderTest;
 use harness_config::terminal::screen::harmless_sentence;
 use std::collections::BTreeSet;
-use targets_ssh::{Grants, HostSettings, POLICY_FLAG, Policy, Wanted};
+use targets_ssh::{Grants, Host, HostSettings, POLICY_FLAG, Policy, Running, Wanted};
 
-/// The processes, ports and commands of a service on each host. Nothing for nodes that a run
-/// starts.
-pub(super) fn of_service(
-    argument: &str,
-    system: SystemUnderTest,
-) -> Result<Option<String>, Failure> {
-    let Some(running) = running_service(system) else { return Ok(None) };
+/// Connects to the hosts only if they have an existing service.
+pub(super) fn of_run(argument: &str, system: SystemUnderTest) -> Result<Preview, Failure> {
     let inventory = assigned(argument, system)?;
+    let max_down = inventory.max_down;
+    let Some(running) = running_service(system) else {
+        return Ok(Preview { max_down, ..Preview::default() });
+    };
+    // With the checks of a run, so that no password is sent to an address of another machine.
+    let (guard, notes) = attach(inventory, system, "dry-run")?;
+    let lines = [describe_service(&guard.hosts.hosts, &running)?, notes].concat();
+    Ok(Preview {
+        text: Some(lines.join("\n")),
+        max_down,
+        service_addresses: guard.service_addresses(),
+    })
+}
+
+/// The processes, ports and commands of a service on each host.
+fn describe_service(hosts: &[Host], running: &Running) -> Result<Vec<String>, Failure> {
     let mut lines = Vec::new();
-    for host in reach_all(&inventory)? {
-        let survey =
-            host.survey(&running).map_err(|why| Failure::SetUp(harmless_sentence(&why)))?;
-        let dependents = dependents_notice(&host, &survey);
+    for host in hosts {
+        let survey = host.survey(running).map_err(|why| Failure::SetUp(harmless_sentence(&why)))?;
+        let dependents = dependents_notice(host, &survey);
         let ports: Vec<String> = survey.ports.iter().map(u16::to_string).collect();
         let or = |text: String, otherwise: &str| {
             if text.is_empty() { otherwise.to_owned() } else { text }
@@ -38,7 +50,7 @@ pub(super) fn of_service(
         lines.extend(host.settings().power.iter().map(|it| format!("  power-off  {}", it.off)));
         lines.extend(dependents.map(|text| format!("  {text}")));
     }
-    Ok(Some(lines.join("\n")))
+    Ok(lines)
 }
 
 fn fault_names(grants: Grants, settings: &HostSettings) -> Vec<String> {

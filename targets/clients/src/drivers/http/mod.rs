@@ -165,6 +165,10 @@ impl ClientDriver for Driver {
         is_etcd(client)
     }
 
+    fn reads_may_write(&self, client: &ClientConfig) -> bool {
+        client.get(signing::CREATE_BUCKET.name()) == Some(true)
+    }
+
     fn default_port(&self, _: &Start, client: &ClientConfig) -> Option<u16> {
         Some(if is_encrypted(client) { 443 } else { 80 })
     }
