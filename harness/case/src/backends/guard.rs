@@ -1,6 +1,7 @@
 //! The guard rails of an environment that others use: the checks before, during and after a run.
 
 use super::health::{HealthCheck, HealthWatch};
+use checkers_core::history::model::FaultSpan;
 use harness_config::exit::Failure;
 use harness_store::RunDir;
 use nemesis::catalogue::Entry;
@@ -43,6 +44,12 @@ pub trait Guard: std::fmt::Debug + Send + Sync {
     /// The host of each node, if the user has named the hosts.
     fn host_names(&self) -> Vec<String> {
         Vec::new()
+    }
+
+    /// Says which faults the user has allowed and the run has not injected. `commands` are the
+    /// names of the faults in the system's file.
+    fn unused_grants(&self, _faults: &[FaultSpan], _commands: &[&str]) -> Option<String> {
+        None
     }
 
     /// What happened in the environment that the reader should know.

@@ -281,6 +281,10 @@ impl Trial<'_> {
                 guard.service_addresses().filter(|_| !case.is_exec()).and_then(removal),
             );
             later.not_tested(Reason::EnvironmentLimit, guard.notes());
+            let roster = case.roster();
+            let commands = Vec::from_iter(roster.commands.keys().map(String::as_str));
+            let unused = guard.unused_grants(&recorded.history.model().faults, &commands);
+            later.not_tested(Reason::NotInjected, unused);
             let wrong = guard.finish(run, &mut recorded.healed);
             failure = failure.or(wrong.first().cloned());
             later.warn(Reason::CleanupFailed, wrong);

@@ -30,3 +30,12 @@ fn steps_may_name_a_host_and_the_stored_run_needs_no_inventory() {
     let (code, text) = staging.said("scenario latest");
     assert!(code == Some(0) && text.contains("pause n1"), "{text}");
 }
+
+#[test]
+fn a_grant_without_a_fault_is_listed_as_not_tested() {
+    let Some(staging) = redis_on_vm1("'kill', 'pause', 'clock'") else { return };
+    staging.write("faults.txt", "wait 1s; pause n1; wait 1s; heal; wait 1s; end");
+    let (code, text) = staging.said(&format!("{RUN} --deny-warnings"));
+    let text = Vec::from_iter(text.split_whitespace()).join(" ");
+    assert!(code == Some(0) && text.contains("did not inject: kill, clock"), "{text}");
+}

@@ -64,8 +64,8 @@ pub(super) fn attach(
     }
     let hosts = Hosts { hosts: found, tag: tag.to_owned(), running };
     let hosts: &'static Hosts = Box::leak(Box::new(hosts));
-    let Inventory { health, max_down, .. } = inventory;
-    Ok((HostGuard { hosts, health, max_down, load_balancer }, notes))
+    let Inventory { health, max_down, has_grants, .. } = inventory;
+    Ok((HostGuard { hosts, health, max_down, has_grants, load_balancer }, notes))
 }
 
 /// The inventory with its hosts in the order of the system's nodes, each with its service and port.

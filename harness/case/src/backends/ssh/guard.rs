@@ -5,6 +5,7 @@ use super::recovery::{self, Visited, VisitedHost};
 use crate::backends::guard::{Guard, unhealthy_after_run};
 use crate::backends::health::HealthCheck;
 use crate::backends::registry;
+use checkers_core::history::model::FaultSpan;
 use harness_config::exit::Failure;
 use harness_config::terminal::screen::harmless_sentence;
 use harness_store::RunDir;
@@ -21,6 +22,8 @@ pub(super) struct HostGuard {
     pub(super) hosts: &'static Hosts,
     pub(super) health: Option<HealthCheck>,
     pub(super) max_down: Option<u8>,
+    /// Whether the grants come from an inventory file, and are not the defaults.
+    pub(super) has_grants: bool,
     /// Where clients connect in place of the nodes.
     pub(super) load_balancer: Option<SocketAddr>,
 }
@@ -47,6 +50,10 @@ impl Guard for HostGuard {
 
     fn host_names(&self) -> Vec<String> {
         self.hosts.hosts.iter().map(|host| host.name.clone()).collect()
+    }
+
+    fn unused_grants(&self, faults: &[FaultSpan], commands: &[&str]) -> Option<String> {
+        super::unused_grants::describe(self.hosts, faults, commands).filter(|_| self.has_grants)
     }
 
     fn balanced_addresses(&self) -> Option<Arc<[SocketAddr]>> {

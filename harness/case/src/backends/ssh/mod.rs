@@ -7,6 +7,7 @@ mod healing;
 pub mod inventory;
 mod preview;
 mod recovery;
+mod unused_grants;
 
 use super::guard::Finding;
 use super::{Backend, Launch, Preparation, Preview};
