@@ -11,7 +11,7 @@ from .results import Column, Outcome, status, write_atomically
 PAGE = ROOT / "docs/evidence/field.md"
 BEGIN, END = "<!-- begin scripts/field -->", "<!-- end scripts/field -->"
 PROSE_COLUMNS = 120
-REASON_COLUMNS = 110
+REASON_COLUMNS = 130
 
 
 def cell(row: Row, outcome: Outcome | None) -> str:

@@ -13,5 +13,6 @@ advertise-client-urls: http://$address:2379
 listen-peer-urls: http://$address:2380
 initial-advertise-peer-urls: http://$address:2380
 initial-cluster: $members
+enable-grpc-gateway: true
 END
 sh /opt/start.sh
