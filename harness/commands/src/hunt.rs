@@ -345,8 +345,11 @@ impl Settings {
         let faults = base.roster().select_faults(&values).map_err(refuse)?;
         let mut known = read_known(known.as_deref(), system)?;
         // Earlier releases stored a test with its secrets masked.
-        let masked =
-            base.spec.command.iter().map(|it| targets_core::secrets::mask(it).into_owned());
+        let masked = base
+            .spec
+            .command
+            .iter()
+            .map(|it| targets_core::secrets::mask_declared(it).into_owned());
         let forms = [base.stored_spec().command, masked.collect()];
         known.retain(|entry| forms.contains(&entry.test()));
         Ok(Self {

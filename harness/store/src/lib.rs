@@ -28,6 +28,7 @@ pub mod log_excerpts;
 pub mod origin;
 pub mod page_links;
 pub mod scripted;
+pub mod secret_search;
 pub mod tested;
 
 use checkers_core::sorting::SharedSort;

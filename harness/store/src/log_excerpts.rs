@@ -50,20 +50,6 @@ pub fn read(
     logs.par_iter().map(excerpt).collect()
 }
 
-/// Masks credentials in the log files. A later process that quotes them does not know the tokens of
-/// this run's logins.
-pub fn mask_stored_credentials(run: &RunDir) -> Result<(), harness_config::exit::Failure> {
-    for (_, path) in list(run.path()) {
-        let bytes = fs::read(run.file(&path)).unwrap_or_default();
-        if let std::borrow::Cow::Owned(masked) =
-            targets_core::secrets::mask_credentials(&String::from_utf8_lossy(&bytes))
-        {
-            run.write(&path, masked.as_bytes())?;
-        }
-    }
-    Ok(())
-}
-
 /// The source and the relative path of each log. Files that nodes write themselves are left out,
 /// because nothing has masked them.
 fn list(run: &Path) -> Vec<(String, String)> {

@@ -2,6 +2,8 @@
 
 #![allow(clippy::unwrap_used, reason = "helpers of tests may panic as tests do")]
 
+mod whole_stores;
+
 use crate::support::machine::require_python_servers;
 use crate::your_system::{HTTP, SERVERS, said};
 use std::fs;

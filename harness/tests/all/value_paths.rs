@@ -88,14 +88,14 @@ fn a_store_of_32_bit_integers_is_not_blamed_for_the_markers() {
 }
 
 #[test]
-fn a_run_with_a_secret_keeps_no_data() {
+fn a_run_with_a_secret_keeps_the_data_that_lacks_it() {
     let Some(directory) = store_with("early-truncate'\nTOKEN = '{env:CARGO_MANIFEST_DIR}") else {
         return;
     };
     let flags = ["--keys=200", "--scenario", "before rename snapshot: kill; heal; end"];
     for text in outputs(&directory, &flags, 1) {
-        assert!(text.contains("because it may hold secrets"), "{text}");
-        assert!(!directory.path().join("store/latest/nodes/n1/data").exists());
+        assert!(text.contains("data kept") && !text.contains("withheld"), "{text}");
+        assert!(directory.path().join("store/latest/nodes/n1/data/log").exists());
     }
 }
 

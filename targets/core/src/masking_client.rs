@@ -22,12 +22,9 @@ pub struct MaskingClient {
 }
 
 impl MaskingClient {
-    /// Wraps the client if this process has secrets.
+    /// Even a process without secrets may be told a credential in an error.
     pub fn wrap(inner: AnyClient) -> AnyClient {
-        match registered() {
-            Some(secrets) => Box::new(Self { inner, secrets }),
-            None => inner,
-        }
+        Box::new(Self { inner, secrets: registered().unwrap_or_default() })
     }
 }
 
@@ -43,16 +40,20 @@ pub fn mask_outcome(secrets: &Secrets, f: &str, mut outcome: Outcome) -> Outcome
     match &mut outcome {
         Outcome::Ok(Datum::Json(id)) if f == "generate" => mask_strings(id, &|text| {
             // Different ids must stay different.
-            let Cow::Owned(masked) = secrets.mask(text, End::Whole) else { return None };
+            let Cow::Owned(masked) = secrets.mask_with_credentials(text, End::Whole) else {
+                return None;
+            };
             Some(format!("{masked}#{:016x}", ID_HASHER.hash_one(text)))
         }),
         Outcome::Ok(Datum::Json(complaint)) if f == RUN => {
-            mask_strings(complaint, &|text| Some(secrets.mask(text, End::Cut).into_owned()));
+            mask_strings(complaint, &|text| {
+                Some(secrets.mask_with_credentials(text, End::Cut).into_owned())
+            });
         }
         Outcome::Fail(Cow::Owned(error)) | Outcome::Info(Cow::Owned(error)) => {
             let label = error.find(": ").filter(|_| is_unreadable(error)).map_or(0, |at| at + 2);
             // Clients shorten the responses that they quote.
-            if let Cow::Owned(masked) = secrets.mask(&error[label..], End::Cut) {
+            if let Cow::Owned(masked) = secrets.mask_with_credentials(&error[label..], End::Cut) {
                 error.replace_range(label.., &masked);
             }
         }

@@ -303,6 +303,19 @@ impl SystemConfig {
         serde_json::to_string(&(&self.description, &self.files)).unwrap_or_default()
     }
 
+    /// The secrets in the parts of the description that are not stored.
+    fn literal_secrets(&self) -> Vec<String> {
+        let SystemFile { client, leader, workload, .. } = &self.description;
+        let clients = leader.iter().flat_map(|probe| &probe.client).chain([client]);
+        let operations = workload.iter().flat_map(|workload| workload.operations.values());
+        let headers = Vec::from_iter(operations.map(|operation| &operation.headers));
+        let mut found = targets_clients::drivers::literal_secrets("", &serde_json::json!(headers));
+        for client in clients {
+            found.extend(client.literal_secrets());
+        }
+        found
+    }
+
     /// Looks for mistakes that can be seen without starting anything.
     ///
     /// # Errors
@@ -345,9 +358,10 @@ pub struct ExternalSystem(SystemConfig);
 
 impl ExternalSystem {
     /// The system of a configuration that passed [`SystemConfig::check`]. From now on, this process
-    /// masks the values of its `{env:NAME}` placeholders.
+    /// masks the values of its `{env:NAME}` placeholders, and the credentials of its clients.
     pub fn new(config: SystemConfig) -> Self {
         secrets::register_named_in(&config.texts());
+        secrets::register_literals(config.literal_secrets());
         Self(config)
     }
 

@@ -18,7 +18,7 @@ use targets_clients::roles::Topology;
 use targets_clients::seat::Seat;
 use targets_core::address_book::AddressBook;
 use targets_core::links::NodeId;
-use targets_core::secrets::{mask, mask_quoted};
+use targets_core::secrets::mask_quoted;
 use targets_linux::cluster::{ClientsNetwork, NodeCommand, NodeShell, RealCluster, log};
 
 const LOGGED_BYTES_MAX: usize = 64 << 10;
@@ -298,12 +298,12 @@ impl Operator {
         self.run_for(step, node, node, timeout, cancelled)
     }
 
-    /// The `contains` of a step as its output would show it: expanded, and with secrets masked.
+    /// The `contains` of a step with its placeholders expanded.
     pub(super) fn expected_text(&self, step: &Step, node: NodeId) -> Option<String> {
         let wanted = step.contains.as_ref()?;
         let (nodes, data) = self.addresses_and_data(step, node);
         let seat = Seat { data: &data, ..Seat::new(node.0.into(), &nodes) };
-        Some(mask(&seat.fill(wanted).ok()?).into_owned())
+        seat.fill(wanted).ok()
     }
 
     fn addresses_and_data(&self, step: &Step, node: NodeId) -> (Vec<SocketAddr>, String) {
@@ -322,15 +322,7 @@ impl Operator {
         cancelled: &dyn Fn() -> bool,
     ) -> Result<String, StepError> {
         let (result, page) = self.run_unmasked(step, (node, subject), timeout, cancelled);
-        match result {
-            Ok(()) => Ok(mask(&page.text).into_owned()),
-            Err(why) => Err(StepError {
-                step: shown(step),
-                node,
-                why: mask_quoted(&why),
-                output: mask_quoted(&page.text),
-            }),
-        }
+        masked_result(step, node, result, &page.text)
     }
 
     /// The caller has to mask what it stores or shows.
@@ -431,6 +423,20 @@ impl Operator {
         let (status, page) = response.ok_or_else(|| format!("no response from {address}"))?;
         *output = page;
         if (200..300).contains(&status) { Ok(()) } else { Err(format!("status {status}")) }
+    }
+}
+
+/// The end of a step as it may be stored and shown.
+pub(super) fn masked_result(
+    step: &Step,
+    node: NodeId,
+    result: Result<(), String>,
+    output: &str,
+) -> Result<String, StepError> {
+    let output = mask_quoted(output);
+    match result {
+        Ok(()) => Ok(output),
+        Err(why) => Err(StepError { step: shown(step), node, why: mask_quoted(&why), output }),
     }
 }
 

@@ -2,7 +2,7 @@
 
 use super::conditions::{accidental_match, is_false_condition};
 use super::effects::Effects;
-use super::operator::{Operator, StepError, shown};
+use super::operator::{Operator, StepError, masked_result, shown};
 use super::pages;
 use super::steps::{Step, Timeout};
 use checkers_core::service::listing::parse_line;
@@ -12,7 +12,7 @@ use std::time::Instant;
 use targets_clients::drivers::BODY_BYTES_MAX;
 use targets_core::inspection::{CommandResult, OUTPUT_BYTES_MAX, Query};
 use targets_core::links::NodeId;
-use targets_core::secrets::{mask, mask_quoted};
+use targets_core::secrets::{mask, mask_declared, mask_quoted};
 
 /// Decoding and masking may shorten an output that has reached its limit.
 const LIMIT_MARGIN_BYTES: usize = 16 << 10;
@@ -80,7 +80,8 @@ impl Operator {
     }
 
     /// All pages of a listing. Only its other text is masked, since a value may contain the digits
-    /// of a secret.
+    /// of a secret. Lines that differ in an undeclared credential are different effects, so those
+    /// are masked where a line is quoted.
     fn list(
         &self,
         mut step: Step,
@@ -111,7 +112,7 @@ impl Operator {
                 pages::read(format, page, requested.is_empty()).map_err(|error| fail(&error))?;
             for line in lines.split_inclusive('\n') {
                 let is_value = parse_line(line.trim()).is_some();
-                output += &if is_value { line.into() } else { mask(line) };
+                output += &if is_value { line.into() } else { mask_declared(line) };
             }
             let Some(next) = next else { return Ok(output) };
             let request = step.request.as_mut().expect("only a response has a next page");
@@ -134,15 +135,17 @@ impl Operator {
         mut result: CommandResult,
         cancelled: &dyn Fn() -> bool,
     ) -> CommandResult {
-        let ended = self.run(step, node, Timeout::or_default(step.timeout), cancelled);
-        match self.logged(step, node, ended) {
+        let timeout = Timeout::or_default(step.timeout);
+        let (ended, page) = self.run_unmasked(step, (node, node), timeout, cancelled);
+        match self.logged(step, node, masked_result(step, node, ended, &page.text)) {
+            // A mask may cover a part of the expected text, so the comparison is made without.
             Ok(output)
                 if let Some(mismatch) = self
                     .expected_text(step, node)
-                    .and_then(|it| accidental_match(&it, &output)) =>
+                    .and_then(|it| accidental_match(&it, &page.text)) =>
             {
                 (result.error, result.is_violation) =
-                    (Some(mismatch.to_string()), mismatch.is_certain());
+                    (Some(mask_quoted(&mismatch.to_string())), mismatch.is_certain());
                 result.output = output;
             }
             Ok(output) => result.output = output,

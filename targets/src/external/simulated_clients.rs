@@ -72,7 +72,10 @@ pub(super) fn server_addresses(nodes: u8) -> Vec<SocketAddr> {
 }
 
 fn notify(notice: &Notice) {
-    io::stdout().write_all(&json_line(notice)).expect("the simulator takes every write");
+    // A single write, so that a login adds no system call to the schedule.
+    let tokens = targets_core::secrets::take_new_tokens().into_iter().map(Notice::Token);
+    let lines = Vec::from_iter(tokens.flat_map(|it| json_line(&it)).chain(json_line(notice)));
+    io::stdout().write_all(&lines).expect("the simulator takes every write");
 }
 
 /// Commands that the world runs on nodes: how each has ended and its output go to these senders.

@@ -138,7 +138,7 @@ impl Screen {
             return None;
         }
         self.silent_since = Some(now);
-        let text = inert::output(&targets_core::secrets::mask(&lock(&status.text)));
+        let text = inert::output(&targets_core::secrets::mask_declared(&lock(&status.text)));
         Some(format!("[{}:{:02}] {text}", elapsed.as_secs() / 60, elapsed.as_secs() % 60))
     }
 

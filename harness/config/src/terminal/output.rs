@@ -43,6 +43,6 @@ pub fn lost() -> Option<&'static str> {
 /// Prints a remark on standard error, if anybody is listening.
 pub fn tell(text: &str) {
     // An error may quote a placeholder after it was filled in.
-    let text = inert::output(&targets_core::secrets::mask(text));
+    let text = inert::output(&targets_core::secrets::mask_declared(text));
     let _ = activity::make_room(|| writeln!(anstream::stderr().lock(), "{text}"));
 }

@@ -59,7 +59,7 @@ pub fn harmless_lines(text: &str) -> String {
 }
 
 fn harmless_up_to(text: &str, chars_max: usize) -> String {
-    let text = targets_core::secrets::mask(text);
+    let text = targets_core::secrets::mask_declared(text);
     let shown: String = text.chars().take(chars_max).collect();
     let cut = if shown.len() < text.len() { "…" } else { "" };
     inert::without_commands(&inert::without_controls(&shown)) + cut

@@ -150,7 +150,7 @@ fn compare_listings(
 ) -> Result<NewEffects, String> {
     let mut lines = after.iter().flat_map(|it| it.output.lines());
     let error = lines.clone().find(|line| is_operational_error(line));
-    let error = error.map(checkers_core::service::output_excerpt);
+    let error = error.map(|line| checkers_core::service::output_excerpt(&mask(line)));
     if let Some(why) = Evaluation::new(None, 0, after).failure.or(error) {
         return Err(why);
     }

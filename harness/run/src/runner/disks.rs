@@ -19,6 +19,7 @@ use std::time::Instant;
 use targets_core::environment::{Disk, Environment};
 use targets_core::links::NodeId;
 use targets_core::persistence::{CrashReport, DiskOptions, DiskReply, DiskRequest, PowerFailures};
+use targets_core::secrets::mask;
 
 /// A scenario with at most so many faults, such as a minimized finding, keeps its crash images.
 const IMAGED_FAULTS_MAX: usize = 6;
@@ -184,7 +185,7 @@ fn explain(title: &str, report: &CrashReport, run: &RunDir, image: &str) -> Vec<
     if !image.is_empty() && run.file(IMAGES).join(image).exists() {
         lines.push(format!("  its data: {IMAGES}/{image} in the run's directory"));
     }
-    lines.iter().map(|line| harmless_sentence(line)).collect()
+    lines.iter().map(|line| harmless_sentence(&mask(line))).collect()
 }
 
 /// Adds what a judged run says about its disks.

@@ -184,6 +184,9 @@ impl FinalQueries {
                 |line| self.first.is_usual(line),
             ));
         }
+        for quoted in listing.error.iter_mut().chain(&mut listing.other_text) {
+            *quoted = mask(quoted).into_owned();
+        }
         if self.first.is_exclusive {
             listing.lacks_baseline =
                 self.first.values.is_none() || self.first.may_hold_earlier_data;

@@ -30,17 +30,11 @@ fn may_be_evidence(case: &TestCase) -> bool {
     !shortcuts.is_verdict_only && (case.spec.mark_values || shortcuts.defers_report)
 }
 
-/// Files cannot be masked, and may hold a secret in any encoding.
-fn may_hold_secrets(case: &TestCase) -> bool {
-    targets_core::secrets::registered().is_some()
-        || case.system.configuration.is_some_and(|it| it.description.client.has_login())
-}
-
 /// Copies the data that is not in the run's directory: that of volumes and simulated disks. Most
 /// runs pass, so only those with markers pay for it.
 pub(super) fn export(case: &TestCase, run: &RunDir, environment: &mut dyn Environment) {
     let Ok(nodes) = std::path::absolute(run.file("nodes")) else { return };
-    if case.spec.mark_values && !may_hold_secrets(case) {
+    if case.spec.mark_values {
         for node in (0..environment.nodes()).map(NodeId) {
             let path = nodes.join(node.to_string()).join("data");
             let _ = environment.ask_disks(node, DiskRequest::ExportIfSmall(path.into(), BYTES_MAX));
@@ -53,9 +47,6 @@ impl PendingData<'_> {
     pub(super) fn conclude(mut self, verdict: &Verdict) -> Option<String> {
         let is_wanted = matches!(verdict, Verdict::Invalid { .. }) && may_be_evidence(self.case);
         (is_wanted && !self.case.spec.keep_data).then_some(())?;
-        if may_hold_secrets(self.case) {
-            return Some("the nodes' data was not kept, because it may hold secrets".to_owned());
-        }
         let (mut kept, mut left) = (Vec::new(), BYTES_MAX);
         let directories = cluster::data_directories(self.case, self.run);
         (!directories.is_empty() || self.case.spec.mark_values).then_some(())?;

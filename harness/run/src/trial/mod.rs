@@ -18,6 +18,7 @@ mod late_notes;
 mod local;
 mod markers;
 pub mod programs;
+mod secret_guard;
 pub mod simulated;
 mod summary;
 mod tested;
@@ -180,6 +181,8 @@ impl Trial<'_> {
         }
         let guard = self.site.guard.as_deref();
         let mut programs = None;
+        // Declared first, so that data which is about to be removed is not searched.
+        let secrets = secret_guard::SecretGuard::new(case, run, false);
         let data = kept_data::PendingData { case, run, is_kept: false };
         let (mut recorded, of_cluster, markers) = match &self.site.nodes {
             Nodes::Real { deployment, tag } => {
@@ -237,10 +240,6 @@ impl Trial<'_> {
         later.append(of_cluster);
         later.append(markers::analyze(case, run, &recorded.history, &judged, markers.as_ref()));
         later.note(Reason::KeptData, data.conclude(&judged.verdict));
-        if case.system.configuration.is_some_and(|it| it.description.client.has_login()) {
-            let masked = harness_store::log_excerpts::mask_stored_credentials(run);
-            later.warn(Reason::CleanupFailed, masked.err().map(|failure| failure.to_string()));
-        }
         later.not_tested(Reason::EnvironmentLimit, warnings::missed_syncs(&judged.verdict, run));
         super::runner::disks::conclude(case, run, &judged.verdict, &mut later);
         later.not_tested(
@@ -289,6 +288,7 @@ impl Trial<'_> {
             failure = failure.or(wrong.first().cloned());
             later.warn(Reason::CleanupFailed, wrong);
         }
+        later.append(secrets.conclude());
         // A breach is no wish of the user's, so a suite must not take the run for skipped.
         recorded.interrupted &= interrupts.breach().is_none();
         later.warn(Reason::StoppedEarly, interrupts.breach().and(failure.clone()));

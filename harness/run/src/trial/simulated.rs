@@ -1,5 +1,6 @@
 //! A trial in the simulated world.
 
+use super::secret_guard::SecretGuard;
 use super::{Stored, Trial, create_history, note_what_was_recorded, programs, store};
 use crate::panics;
 use crate::runner::interrupt::Interrupts;
@@ -183,6 +184,7 @@ pub fn keep_until(
     run.write_record_with_case(&record, Some(&case.stored_spec()))?;
     let nodes = case.spec.nodes;
     let mut progress = Progress::new(terminal::Progress::None);
+    let secrets = SecretGuard::new(case, &run, halt.is_some());
     let (mut simulated, programs) = take_place(case, &run, halt, None, &stop, &mut progress)?;
     let has_halted = programs.as_ref().is_some_and(|it| it.has_halted);
     note_what_was_recorded(&mut record, &simulated.recorded);
@@ -190,13 +192,14 @@ pub fn keep_until(
     let (sentence, _) =
         judge::judge_recorded(Some(case), &record, &simulated.recorded.history, spend, &impatient)?;
     let markers = programs.and_then(|it| it.markers);
-    let notes = super::markers::analyze(
+    let mut notes = super::markers::analyze(
         case,
         &run,
         &simulated.recorded.history,
         &sentence,
         markers.as_ref(),
     );
+    notes.append(secrets.conclude());
     super::add_warnings(&mut record.facts, &notes);
     if traced {
         let trace_ns = Some(window(&sentence, &simulated.recorded.history));

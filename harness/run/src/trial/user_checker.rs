@@ -17,7 +17,7 @@ use std::path::Path;
 use std::process::{ExitStatus, Stdio};
 use std::sync::mpsc::{Sender, channel};
 use std::time::{Duration, Instant};
-use targets_core::secrets::copy_masked;
+use targets_core::secrets::{copy_masked, mask_quoted};
 
 const INPUT: &str = "operations.jsonl";
 const OUTPUT: &str = "checker.out";
@@ -110,7 +110,7 @@ fn check(
         return Err(error);
     }
     let read =
-        |name| std::fs::read(run.file(name)).map(|it| String::from_utf8_lossy(&it).into_owned());
+        |name| std::fs::read(run.file(name)).map(|it| mask_quoted(&String::from_utf8_lossy(&it)));
     parse_verdict(&read(OUTPUT)?, &read(LOG)?, status)
 }
 

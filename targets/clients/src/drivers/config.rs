@@ -1,12 +1,13 @@
 //! The `[client]` table of a system's file. Drivers declare its keys, so it has no field for any.
 
 use super::error::ConfigError;
+use super::literal_secrets::literal_secrets;
 use super::request::Operation;
 use super::{ClientDriver, all};
 use crate::description::{OPERATIONS, Request, without_password};
 use serde::de::{self, DeserializeOwned, DeserializeSeed, MapAccess, Visitor};
 use serde::{Deserialize, Deserializer, Serialize};
-use serde_json::Value;
+use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::fmt;
 
@@ -44,7 +45,8 @@ impl Key {
     }
 
     /// A key that only clients see. It is left out of `run.json`, the files of nodes and `Debug`
-    /// output, so [`ClientDriver::check`] must accept its absence.
+    /// output, so [`ClientDriver::check`] must accept its absence. Its value is masked in what a
+    /// system prints.
     pub const fn secret<T: DeserializeOwned>(name: &'static str) -> Self {
         Self { secrecy: Secrecy::Secret, ..Self::new::<T>(name) }
     }
@@ -163,6 +165,20 @@ impl ClientConfig {
             request.send = targets_core::secrets::mask_credentials(&request.send).into_owned();
         }
         redacted
+    }
+
+    /// The values that [`Self::redacted`] leaves out, and that a system may print or store.
+    #[doc(hidden)]
+    pub fn literal_secrets(&self) -> Vec<String> {
+        let is_secret = |name| declarations(name).any(|key| key.secrecy == Secrecy::Secret);
+        let of_keys = self.values.iter().filter(|(name, _)| is_secret(name));
+        // A key that is a single string is a credential, whatever its name.
+        let of_keys = of_keys.flat_map(|(_, value)| literal_secrets("secret", value));
+        let of_requests =
+            self.requests.values().flat_map(|Operation { headers, request, .. }| {
+                literal_secrets("", &json!([headers, { "send": request.send }]))
+            });
+        of_keys.chain(of_requests).collect()
     }
 
     /// Applies the rules that follow from the declarations of keys.

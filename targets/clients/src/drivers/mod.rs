@@ -20,6 +20,7 @@ mod connection;
 mod encoding;
 mod error;
 mod lines;
+mod literal_secrets;
 mod request;
 mod serves;
 mod shorthand;
@@ -41,6 +42,8 @@ pub use error::ConfigError;
 pub use http::HttpClient;
 pub use http::IGNORES_IF_NONE_MATCH;
 pub use http::{BODY_BYTES_MAX, HttpProbe, Page, StorableHeaders, storable_headers};
+#[doc(hidden)]
+pub use literal_secrets::literal_secrets;
 pub use none::NAME as NO_CLIENT;
 pub use program::ProgramClient;
 pub use request::Operation;

@@ -99,10 +99,7 @@ impl LineProtocol for Maelstrom {
             Some(wrong) => unreadable(self.interface, &op, &wrong),
             None => self.words.outcome(&op, &asked, body),
         };
-        match secrets::registered() {
-            Some(secrets) => Some((client, mask_outcome(&secrets, op.f, outcome))),
-            None => Some((client, outcome)),
-        }
+        Some((client, mask_outcome(&secrets::registered().unwrap_or_default(), op.f, outcome)))
     }
 
     fn give_up(&mut self, client: u32, why: &'static str) -> Option<Outcome> {

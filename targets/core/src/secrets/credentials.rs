@@ -4,7 +4,7 @@ use super::MASK;
 use std::borrow::Cow;
 use std::collections::BTreeSet;
 use std::ops::{Bound, Range};
-use std::sync::{PoisonError, RwLock};
+use std::sync::{Mutex, PoisonError, RwLock};
 
 /// Shorter words follow "Bearer" in prose, as in "bearer token".
 const BEARER_BYTES_MIN: usize = 7;
@@ -13,20 +13,58 @@ const ISSUED_BYTES_MIN: usize = 12;
 /// As in `access_token` (RFC 6750), `client_secret` (RFC 6749) and the URLs of SQL drivers.
 const PARAMETER_SUFFIXES: [&str; 3] = ["token", "secret", "password"];
 
+/// `a://:b@` is the shortest text with a credential.
+const TEXT_BYTES_MIN: usize = 7;
+
 static ISSUED: RwLock<BTreeSet<String>> = RwLock::new(BTreeSet::new());
+static NEW_TOKENS: Mutex<Vec<String>> = Mutex::new(Vec::new());
 
 /// Masks a token that a server has issued to this process, from now on.
 pub fn register_token(token: &str) {
     let parts = words(token).map(|word| &token[word]).filter(|it| it.len() >= ISSUED_BYTES_MIN);
-    ISSUED.write().unwrap_or_else(PoisonError::into_inner).extend(parts.map(str::to_owned));
+    let mut issued = ISSUED.write().unwrap_or_else(PoisonError::into_inner);
+    let new = parts.filter(|part| issued.insert((*part).to_owned())).map(str::to_owned);
+    NEW_TOKENS.lock().unwrap_or_else(PoisonError::into_inner).extend(new);
+}
+
+/// The tokens since the last call, for a process whose run another one stores.
+pub fn take_new_tokens() -> Vec<String> {
+    std::mem::take(&mut NEW_TOKENS.lock().unwrap_or_else(PoisonError::into_inner))
+}
+
+pub(super) fn has_tokens() -> bool {
+    !ISSUED.read().unwrap_or_else(PoisonError::into_inner).is_empty()
+}
+
+/// Whether the name of a header or field says that its value is a credential.
+pub(super) fn names_credential(name: &str) -> bool {
+    let name = name.to_ascii_lowercase();
+    PARAMETER_SUFFIXES.iter().chain(&["key", "authorization"]).any(|it| name.ends_with(it))
 }
 
 /// Masks passwords and tokens in URLs, bearer tokens, and the tokens of logins.
 pub fn mask_credentials(text: &str) -> Cow<'_, str> {
-    let issued = ISSUED.read().unwrap_or_else(PoisonError::into_inner);
     let (mut masked, mut copied) = (String::new(), 0);
+    for secret in credentials_in(text) {
+        masked.extend([&text[copied..secret.start], MASK]);
+        copied = secret.end;
+    }
+    if copied == 0 { Cow::Borrowed(text) } else { Cow::Owned(masked + &text[copied..]) }
+}
+
+/// Each printable part is searched alone, or any byte 64 after an address would make it a login.
+pub(super) fn contains_credential(data: &[u8]) -> bool {
+    data.split(|byte| !matches!(byte, b' '..=b'~'))
+        .filter(|text| text.len() >= TEXT_BYTES_MIN)
+        .any(|text| str::from_utf8(text).is_ok_and(|text| !credentials_in(text).is_empty()))
+}
+
+/// The positions of the credentials that are not masked yet, in order.
+pub(super) fn credentials_in(text: &str) -> Vec<Range<usize>> {
+    let issued = ISSUED.read().unwrap_or_else(PoisonError::into_inner);
+    let mut found: Vec<Range<usize>> = Vec::new();
     for word in words(text) {
-        if word.start < copied {
+        if found.last().is_some_and(|last| word.start < last.end) {
             continue;
         }
         let secret = match contains_token(&text[word.clone()], &issued) {
@@ -34,14 +72,11 @@ pub fn mask_credentials(text: &str) -> Cow<'_, str> {
             false => credential_after(text, word),
         };
         // A placeholder says where a secret comes from, which is what the reader needs to know.
-        if let Some(secret) =
-            secret.filter(|it| !it.is_empty() && !text[it.start..].starts_with("{env:"))
-        {
-            masked.extend([&text[copied..secret.start], MASK]);
-            copied = secret.end;
-        }
+        found.extend(secret.filter(|it| {
+            !it.is_empty() && text[it.clone()] != *MASK && !text[it.start..].starts_with("{env:")
+        }));
     }
-    if copied == 0 { Cow::Borrowed(text) } else { Cow::Owned(masked + &text[copied..]) }
+    found
 }
 
 /// Threads that share a log can join a token to other text.
@@ -50,7 +85,8 @@ fn contains_token(word: &str, tokens: &BTreeSet<String>) -> bool {
         let mut candidates = tokens.range::<str, _>((Bound::Unbounded, Bound::Included(text)));
         candidates.next_back().is_some_and(|token| text.starts_with(token.as_str()))
     };
-    !tokens.is_empty() && (0..word.len()).any(|start| starts_with_token(&word[start..]))
+    let mut starts = 0..word.len().saturating_sub(ISSUED_BYTES_MIN - 1);
+    !tokens.is_empty() && starts.any(|start| starts_with_token(&word[start..]))
 }
 
 fn words(text: &str) -> impl Iterator<Item = Range<usize>> {

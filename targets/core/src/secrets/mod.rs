@@ -1,26 +1,31 @@
-//! Masks the values of `{env:NAME}` in everything that a system under test says.
+//! Knows the secrets of this process, and finds them in everything that a system under test says
+//! or writes.
 //!
 //! ```text
-//!   description --register--> the secrets of this process
-//!   node and client output --> MaskingWriter --> log files
-//!   results and errors ------> MaskingClient --> history
-//!   text for people ---------> mask -----------> terminal
-//!   quotations of logs ------> mask_quoted ----> verdicts, findings and reports
+//!   {env:NAME}, literals of [client], logins --register--> the secrets of this process
+//!   streams of output -------> MaskingWriter ------> log files
+//!   results and errors ------> MaskingClient ------> history
+//!   any other captured text -> mask ---------------> verdicts, findings and reports
+//!   files of nodes ----------> contains_secret ----> kept, or withheld
+//!   Tribunal's own text -----> mask_declared ------> terminal
 //!   text that runs again ----> with_placeholders --> stored commands and steps
 //! ```
 //!
 //! The secrets belong to the process, as the environment that they come from does. Output is masked
-//! before it is written, so a run that is killed leaves none on disk.
+//! before it is written, so a run that is killed leaves no known value in its logs.
 
 mod credentials;
+mod literals;
 mod pattern;
 mod placeholders;
 
-pub use credentials::{mask_credentials, register_token};
+pub use credentials::{mask_credentials, register_token, take_new_tokens};
+pub use literals::{secrets_in_address, secrets_in_field};
 pub use placeholders::{fill_placeholders, with_placeholders};
 
 use pattern::{Match, Pattern};
 use std::borrow::Cow;
+use std::collections::BTreeSet;
 use std::io::{self, Write};
 use std::sync::{Arc, PoisonError, RwLock};
 
@@ -34,16 +39,38 @@ const SECRET_BYTES_MIN: usize = 4;
 /// masked by itself from this length on.
 const WORD_BYTES_MIN: usize = 8;
 
-static REGISTERED: RwLock<Option<Arc<Secrets>>> = RwLock::new(None);
+/// The values of `{env:NAME}`.
+static DECLARED: Registry = Registry(RwLock::new(None));
+
+/// Those, and the secrets that nobody has declared but whose values are known.
+static REGISTERED: Registry = Registry(RwLock::new(None));
+
+struct Registry(RwLock<Option<Arc<Secrets>>>);
+
+impl Registry {
+    fn get(&self) -> Option<Arc<Secrets>> {
+        self.0.read().unwrap_or_else(PoisonError::into_inner).clone()
+    }
+
+    fn add(&self, values: impl IntoIterator<Item = String>) {
+        let mut known = self.0.write().unwrap_or_else(PoisonError::into_inner);
+        let mut all = known.as_ref().map(|secrets| secrets.values.clone()).unwrap_or_default();
+        all.extend(values);
+        *known = Secrets::new(all).map(Arc::new);
+    }
+}
 
 /// Masks the value of every variable that this text names as `{env:NAME}`, from now on.
 pub fn register_named_in(text: &str) {
     placeholders::register(variables_in(text));
-    let values = variables_in(text).filter_map(|name| std::env::var(name).ok());
-    let mut registered = REGISTERED.write().unwrap_or_else(PoisonError::into_inner);
-    let mut all = registered.as_ref().map(|secrets| secrets.values.clone()).unwrap_or_default();
-    all.extend(values);
-    *registered = Secrets::new(all).map(Arc::new);
+    let values = Vec::from_iter(variables_in(text).filter_map(|name| std::env::var(name).ok()));
+    REGISTERED.add(values.iter().flat_map(|it| secrets_in_address(it)).chain(values.clone()));
+    DECLARED.add(values);
+}
+
+/// Masks these values in the output of systems, from now on.
+pub fn register_literals(values: Vec<String>) {
+    REGISTERED.add(values);
 }
 
 /// The names in the `{env:NAME}` placeholders of a text.
@@ -53,18 +80,38 @@ pub fn variables_in(text: &str) -> impl Iterator<Item = &str> {
 
 /// The secrets of this process, if it has any.
 pub fn registered() -> Option<Arc<Secrets>> {
-    REGISTERED.read().unwrap_or_else(PoisonError::into_inner).clone()
+    REGISTERED.get()
 }
 
-/// The text with every secret of this process replaced by [`MASK`].
+/// Whether this process knows the value of any secret.
+pub fn knows_secrets() -> bool {
+    registered().is_some() || credentials::has_tokens()
+}
+
+/// The text with [`MASK`] in place of every secret of this process, and of every credential that
+/// its syntax gives away, such as a password in a URL.
 pub fn mask(text: &str) -> Cow<'_, str> {
-    registered().map_or(Cow::Borrowed(text), |secrets| secrets.mask(text, End::Whole))
+    match registered() {
+        Some(secrets) => secrets.mask_with_credentials(text, End::Whole),
+        None => mask_credentials(text),
+    }
 }
 
-/// The same for text that is quoted from a system's output, which may also hold credentials that
-/// nobody declared. It is not for text that is compared or run again.
+/// [`mask`] for text that is kept.
 pub fn mask_quoted(text: &str) -> String {
-    mask_credentials(&mask(text)).into_owned()
+    mask(text).into_owned()
+}
+
+/// Masks only the values of `{env:NAME}`. It is for text that is compared or run again, which a
+/// wrong guess at a secret would break.
+pub fn mask_declared(text: &str) -> Cow<'_, str> {
+    DECLARED.get().map_or(Cow::Borrowed(text), |secrets| secrets.mask(text, End::Whole))
+}
+
+/// Whether data, which may be binary, has anything that [`mask`] would replace.
+pub fn contains_secret(data: &[u8]) -> bool {
+    registered().is_some_and(|secrets| secrets.occur_in(data))
+        || credentials::contains_credential(data)
 }
 
 /// Copies a stream so that no secret of this process reaches `to`. Returns the bytes read.
@@ -87,11 +134,12 @@ pub(super) enum End {
 }
 
 /// Values that must not be shown, and the patterns that find them.
+#[derive(Default)]
 pub struct Secrets {
     values: Vec<String>,
     patterns: Vec<Pattern>,
-    /// The bytes with which some pattern can start.
-    starts: [bool; 256],
+    /// For each byte, the positions of the patterns that can start with it.
+    by_first_byte: Vec<Vec<usize>>,
 }
 
 impl std::fmt::Debug for Secrets {
@@ -114,11 +162,33 @@ impl Secrets {
             let words = value.split_whitespace().filter(|word| *word != value);
             patterns.extend(words.filter(|word| word.len() >= WORD_BYTES_MIN).map(Pattern::text));
         }
-        let mut starts = [false; 256];
-        for byte in patterns.iter().flat_map(Pattern::first_bytes) {
-            starts[usize::from(byte)] = true;
+        let mut by_first_byte = vec![Vec::new(); 256];
+        for (position, pattern) in patterns.iter().enumerate() {
+            for byte in BTreeSet::from_iter(pattern.first_bytes()) {
+                by_first_byte[usize::from(byte)].push(position);
+            }
         }
-        (!patterns.is_empty()).then_some(Self { values, patterns, starts })
+        (!patterns.is_empty()).then_some(Self { values, patterns, by_first_byte })
+    }
+
+    fn patterns_starting_with(&self, byte: u8) -> impl Iterator<Item = &Pattern> {
+        let positions = self.by_first_byte.get(usize::from(byte)).map_or(&[][..], Vec::as_slice);
+        positions.iter().map(|position| &self.patterns[*position])
+    }
+
+    fn occur_in(&self, data: &[u8]) -> bool {
+        data.iter().enumerate().any(|(at, byte)| {
+            self.patterns_starting_with(*byte)
+                .any(|it| matches!(it.match_start(&data[at..], End::Whole), Match::Bytes(1..)))
+        })
+    }
+
+    pub(super) fn mask_with_credentials<'a>(&self, text: &'a str, end: End) -> Cow<'a, str> {
+        let masked = self.mask(text, end);
+        match mask_credentials(&masked) {
+            Cow::Owned(further) => Cow::Owned(further),
+            Cow::Borrowed(_) => masked,
+        }
     }
 
     pub(super) fn mask<'a>(&self, text: &'a str, end: End) -> Cow<'a, str> {
@@ -136,12 +206,10 @@ impl Secrets {
     fn scan(&self, input: &[u8], end: End, hidden: &mut usize, output: &mut Vec<u8>) -> usize {
         for (at, byte) in input.iter().enumerate() {
             let mut length = 0;
-            if self.starts[usize::from(*byte)] {
-                for pattern in &self.patterns {
-                    match pattern.match_start(&input[at..], end) {
-                        Match::Undecided => return at,
-                        Match::Bytes(bytes) => length = length.max(bytes),
-                    }
+            for pattern in self.patterns_starting_with(*byte) {
+                match pattern.match_start(&input[at..], end) {
+                    Match::Undecided => return at,
+                    Match::Bytes(bytes) => length = length.max(bytes),
                 }
             }
             match (*hidden, length) {

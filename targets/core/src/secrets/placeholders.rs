@@ -1,6 +1,6 @@
 //! Keeps secrets out of text that is stored and run again, where a mask could not be reversed.
 
-use super::{SECRET_BYTES_MIN, mask};
+use super::{SECRET_BYTES_MIN, mask_declared};
 use std::collections::BTreeMap;
 use std::sync::{PoisonError, RwLock};
 
@@ -17,7 +17,7 @@ pub fn with_placeholders(text: &str) -> String {
     let values = VALUES.read().unwrap_or_else(PoisonError::into_inner);
     let secrets = values.iter().filter(|(_, value)| value.len() >= SECRET_BYTES_MIN);
     let replacements = secrets.flat_map(|(name, value)| [(value, name), (name, name)]);
-    replace_all(text, &replacements, |between| mask(between).into_owned())
+    replace_all(text, &replacements, |between| mask_declared(between).into_owned())
 }
 
 /// The reverse of [`with_placeholders`], with the values of this process.

@@ -58,6 +58,10 @@ impl LogFile {
 
     fn append(&mut self, bytes: &[u8]) -> io::Result<()> {
         let Some(file) = &mut self.file else { return Ok(()) };
+        // A line that arrives in pieces is masked when the run ends.
+        let lines = str::from_utf8(bytes).ok().filter(|text| text.ends_with('\n'));
+        let masked = lines.map(secrets::mask_credentials);
+        let bytes = masked.as_deref().map_or(bytes, str::as_bytes);
         let room = LOG_BYTES_MAX.saturating_sub(file.metadata()?.len());
         let room = usize::try_from(room).unwrap_or(usize::MAX);
         if room > bytes.len() {

@@ -201,6 +201,7 @@ impl ServerWorld {
                 let _ = self.clients.query_results.remove(&id).map(|it| it.send(results));
             }
             Notice::Announce { node, note } => self.tell(node.0.into(), NodeEvent::Note(note)),
+            Notice::Token(token) => targets_core::secrets::register_token(&token),
             Notice::Run { id, node, words, environment, directory } => {
                 let at = usize::from(node.0);
                 let mut all = self.launches.nodes[at].processes[0].environment.clone();

@@ -72,6 +72,8 @@ pub enum Notice {
         node: NodeId,
         note: Note,
     },
+    /// A login has returned this secret.
+    Token(String),
     /// Asks for a command on a node.
     Run {
         id: u64,

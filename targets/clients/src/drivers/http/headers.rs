@@ -37,7 +37,7 @@ pub(super) fn may_hold_secret(client: &ClientConfig) -> bool {
     client.get::<Templates>("headers").unwrap_or_default().keys().any(|name| !is_public(name))
 }
 
-fn is_public(name: &str) -> bool {
+pub(crate) fn is_public(name: &str) -> bool {
     PUBLIC.contains(&name.to_ascii_lowercase().as_str())
 }
 

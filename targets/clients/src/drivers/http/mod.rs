@@ -26,6 +26,7 @@ mod signing;
 
 pub use conditions::IGNORES_IF_NONE_MATCH;
 pub use exchange::BODY_BYTES_MAX;
+pub(super) use headers::is_public as is_public_header;
 pub use headers::{StorableHeaders, storable_headers};
 pub use readiness::{HttpProbe, Page};
 
@@ -63,7 +64,7 @@ use targets_core::client::{AnyClient, Client};
 use targets_core::interfaces::Interface;
 use targets_core::links::NodeId;
 use targets_core::remote_client::ClientOptions;
-use targets_core::secrets::mask_credentials;
+use targets_core::secrets::mask;
 use targets_core::tap::Tap;
 use tokio::time::{Instant, timeout_at};
 
@@ -439,13 +440,9 @@ impl HttpClient {
 
     fn show_exchange(&self, message: &Message<'_>, target: &Target, response: &Response) {
         if let Some(tap) = &self.plan.tap {
-            let (path, sent) =
-                (mask_credentials(&target.path), String::from_utf8_lossy(&message.body));
+            let (path, sent) = (mask(&target.path), String::from_utf8_lossy(&message.body));
             let heard = format!("{} {}", response.status, String::from_utf8_lossy(&response.body));
-            tap.note(
-                format!("{} {path} {sent}", message.method),
-                mask_credentials(&heard).into_owned(),
-            );
+            tap.note(format!("{} {path} {sent}", message.method), mask(&heard).into_owned());
         }
     }
 

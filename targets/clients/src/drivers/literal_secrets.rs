@@ -1,0 +1,59 @@
+//! Finds the secrets that a system file spells out in its secret keys, headers and requests.
+
+use super::http::is_public_header;
+use percent_encoding::percent_decode_str;
+use serde_json::Value;
+use targets_core::secrets::{secrets_in_address, secrets_in_field};
+
+/// The secrets in a value that is left out of stored runs, and in all its fields.
+pub fn literal_secrets(name: &str, value: &Value) -> Vec<String> {
+    match value {
+        Value::Object(fields) => {
+            fields.iter().flat_map(|(name, value)| literal_secrets(name, value)).collect()
+        }
+        Value::Array(items) => items.iter().flat_map(|item| literal_secrets(name, item)).collect(),
+        Value::String(text) => secrets_in_text(name, text),
+        Value::Null | Value::Bool(_) | Value::Number(_) => Vec::new(),
+    }
+}
+
+fn secrets_in_text(name: &str, text: &str) -> Vec<String> {
+    if let Some(body) = serde_json::from_str(text).ok().filter(Value::is_object) {
+        return literal_secrets(name, &body);
+    }
+    // The request line of a login and the region of a signature stand beside their credentials.
+    if matches!(name, "send" | "region") || is_public_header(name) {
+        return secrets_in_address(text);
+    }
+    // The fields of a form or a cookie.
+    let pairs = text.split(['&', ';']).filter_map(|pair| pair.split_once('='));
+    let in_pairs = pairs.flat_map(|(name, value)| {
+        secrets_in_field(name, &percent_decode_str(value).decode_utf8_lossy())
+    });
+    in_pairs.chain(secrets_in_field(name, text)).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::drivers::ClientConfig;
+    use serde_json::json;
+
+    #[test]
+    fn credentials_are_found_in_every_secret_key_and_their_neighbours_are_not() {
+        let client: ClientConfig = serde_json::from_value(json!({
+            "http": "http://{ip}:8080",
+            "headers": {"Cookie": "a={env:A}; b=in%2Dcookie", "Accept": "application/json"},
+            "login": {"send": "POST /api/login", "session": {"X-Session": "{body:/token}"},
+                      "body": r#"{"for": "http://shop", "password": "insidebody"}"#},
+            "sigv4": {"access-key": "ann", "secret-key": "signingkey", "region": "us-east-1"},
+            "read": {"send": "GET /{key}?token=in-query-1", "headers": {"X-A": "of-a-read"}},
+        }))
+        .unwrap();
+        let mut found = client.literal_secrets();
+        found.sort();
+        found.dedup();
+        let expected =
+            ["b=in%2Dcookie", "in-cookie", "in-query-1", "insidebody", "of-a-read", "signingkey"];
+        assert_eq!(found, expected);
+    }
+}
