@@ -9,7 +9,7 @@ use std::path::PathBuf;
 const EXPLORATION: &str = "Exploration";
 
 /// The settings of a run that also apply to a command, by their field names.
-pub const SETTINGS: [&str; 26] = [
+pub const SETTINGS: [&str; 27] = [
     "target",
     "compose",
     "on",
