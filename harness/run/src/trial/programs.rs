@@ -156,6 +156,8 @@ pub fn first_difference(
         position(&events, &others).map(|index| format!("event {index} of the history"));
     let mut logs = (0..).map(NodeId).zip(one.1.output.logs.iter().zip(&other.1.output.logs));
     let in_log = logs.find_map(|(node, (one, other))| {
+        // The first run may have logged a token before the login that returned it.
+        let [one, other] = [one, other].map(|log| targets_core::secrets::mask(log));
         let (one, other) = (Vec::from_iter(one.lines()), Vec::from_iter(other.lines()));
         let at = position(&one, &other)?;
         let line = one.get(at).or(other.get(at))?;

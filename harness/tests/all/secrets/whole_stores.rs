@@ -31,7 +31,7 @@ port  = 8080
 prepare  = "python3 -S spilling.py prepare {data}"
 setup    = "python3 -S spilling.py print"
 version  = "python3 -S spilling.py print"
-verify   = { run = "python3 -S spilling.py print", contains = "header-7f3" }
+verify   = { run = "python3 -S spilling.py print", contains = "{env:DECLARED}" }
 teardown = "python3 -S spilling.py print"
 
 [client]
