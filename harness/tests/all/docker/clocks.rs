@@ -32,7 +32,7 @@ fn waits_until_an_absolute_time_follow_the_clock_of_a_container() {
     let run = |system: &str, fault: &str| {
         let file = format!("[system]\nname = 'sleeper'\n{system}{TABLES}");
         fs::write(directory.join("tribunal.toml"), file).unwrap();
-        let steps = format!("wait 1s; {fault}; wait 3s; end");
+        let steps = format!("wait 1s; {fault}; wait 200ms; wait for recovery within 8s; end");
         tribunal(directory, &["run", "--scenario", &steps])
     };
     let compose = format!(
@@ -42,9 +42,9 @@ fn waits_until_an_absolute_time_follow_the_clock_of_a_container() {
     fs::write(directory.join("compose.yml"), compose).unwrap();
     let of_image = format!("nodes = 1\nimage = '{name}'\nstart = '{python} server.py'");
     let of_service = "compose = 'compose.yml'\n[roles.db]";
-    // By the real clock, the server's first sleep under this fault would outlast the run.
+    // By the real clock, the server's first sleep under this fault would outlast that wait.
     for system in [&of_image, of_service] {
-        let (code, text) = run(system, "clock-offset on all with offset 600s");
+        let (code, text) = run(system, "clock-offset on all with offset 12s");
         assert!(code == 0 && !text.contains(LIMIT), "{text}");
     }
 

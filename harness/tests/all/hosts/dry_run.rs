@@ -37,7 +37,7 @@ fn a_dry_run_shows_the_host_of_each_node_and_the_effect_of_max_down() {
     let arguments = [&["run", "raft", "--on=ssh:hosts.toml"][..], &flags].concat();
     let (code, text) = crate::support::tribunal(directory.path(), &arguments);
     assert_eq!(code, 0, "{text}");
-    let text = Vec::from_iter(text.split_whitespace()).join(" ");
+    let text = Vec::from_iter(text.split_whitespace().filter(|it| *it != "│")).join(" ");
     for expected in ["n2 vm2 yes yes", "(exceeds max-down)", "max-down = 1:", "steps: kill n2"] {
         assert!(text.contains(expected), "{expected}: {text}");
     }
