@@ -7,6 +7,7 @@ use harness_case::backends::signals::is_pending_within;
 use harness_config::exit::Failure;
 use harness_config::terminal::screen::say;
 use harness_run::test_data::FIRST_KEY;
+use std::sync::mpsc::RecvTimeoutError;
 use std::time::{Duration, Instant};
 use targets_core::inspection::{CommandResult, Evaluation, Query, StartQuery};
 use targets_linux::cluster::Deployment;
@@ -59,7 +60,14 @@ fn repeat(
 ) -> Result<(), Failure> {
     let began = Instant::now();
     loop {
-        let results = start(query.clone()).recv().unwrap_or_default();
+        let running = start(query.clone());
+        let results = loop {
+            match running.recv_timeout(PAUSE) {
+                Err(RecvTimeoutError::Timeout) if !is_pending_within(Duration::ZERO) => {}
+                Err(RecvTimeoutError::Timeout) => return Ok(()),
+                ended => break ended.unwrap_or_default(),
+            }
+        };
         let Some(why) = Evaluation::new(None, 0, &results).failure.or_else(|| objection(&results))
         else {
             say(&format!("\n{name} works"));

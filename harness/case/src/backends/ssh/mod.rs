@@ -49,7 +49,10 @@ impl Backend for Ssh {
 
     fn prepare(&self, launch: &Launch<'_>) -> Result<Preparation, Failure> {
         let _activity = Activity::begin(launch.spec.progress, "preparing the hosts");
-        connect(launch).map(Preparation::from)
+        // No fault has begun, and an agent ends with its connection.
+        let run = launch.run;
+        super::signals::exit_at_signal(|| connect(launch), || run.remove_if_unused())
+            .map(Preparation::from)
     }
 
     fn diagnose(&self, argument: Option<&str>) -> Result<Ending, Failure> {
