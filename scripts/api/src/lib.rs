@@ -48,3 +48,5 @@ mod release_90f2098;
 mod release_baeea1a;
 #[rustfmt::skip]
 mod release_af00062;
+#[rustfmt::skip]
+mod release_b30af06;
