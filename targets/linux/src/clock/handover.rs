@@ -53,7 +53,10 @@ fn address(process: &str) -> io::Result<SocketAddr> {
 pub fn accept_calls(pid: i32, clocks: Option<Arc<NodeClocks>>, disks: Vec<SyncTarget>) {
     let has_disks = !disks.is_empty();
     HAS_DISKS.fetch_or(has_disks, Relaxed);
-    if (has_disks || clocks.is_some()) && listen(pid, clocks, disks).is_err() && has_disks {
+    if !has_disks && clocks.is_none() {
+        return;
+    }
+    if listen(pid, clocks, disks).is_err() && has_disks {
         note_missed();
     }
 }
