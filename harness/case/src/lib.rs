@@ -156,7 +156,6 @@ impl TestCase {
             // It names the process that the user started, so it is taken before any fork.
             tag: &sweep::tag(&run.name()),
             needs_disks: self.needs(nemesis::fault::Need::Disk),
-            needs_clocks: self.needs(nemesis::fault::Need::Clock),
         };
         let (ending, finish) = match self.environment.backend.prepare(&launch) {
             Ok(Preparation::Delegated(code)) => return code,

@@ -6,7 +6,7 @@ use std::path::Path;
 use std::process::ExitCode;
 use targets::external;
 use targets_core::node::{DISK_COMES, HAS_CLOCK_FAULTS, NodeConfig, NodeError, await_disk};
-use targets_linux::clock::{ClockHandover, report_calls};
+use targets_linux::clock::report_calls;
 
 /// Runs a node until it is killed or cannot go on.
 pub(super) fn node(file: &Path) -> ExitCode {
@@ -22,11 +22,8 @@ pub(super) fn node(file: &Path) -> ExitCode {
 
 fn serve(file: &Path) -> Result<(), NodeError> {
     await_disk(file)?;
-    let clocks = match std::env::var_os(HAS_CLOCK_FAULTS) {
-        Some(_) => ClockHandover::AwaitController,
-        None => ClockHandover::None,
-    };
-    report_calls(std::env::var_os(DISK_COMES).is_some(), clocks);
+    let is_set = |variable| std::env::var_os(variable).is_some();
+    report_calls(is_set(DISK_COMES), is_set(HAS_CLOCK_FAULTS));
     let config = NodeConfig::read(file)?;
     let refuse = |reason: String| NodeError::Config { path: file.to_owned(), reason };
     if config.protocol == external::PROTOCOL {

@@ -260,8 +260,6 @@ pub struct Launch<'a> {
     pub tag: &'a str,
     /// Whether a fault of the run needs disks that can fail.
     pub needs_disks: bool,
-    /// Whether a fault may skew the clocks of the nodes.
-    pub needs_clocks: bool,
 }
 
 /// The result of preparing an environment.

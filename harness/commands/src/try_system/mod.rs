@@ -95,7 +95,7 @@ fn prepare(args: &TryArgs, environment: Option<Selection>) -> Result<Tried, Fail
         on: environment.map(|it| it.to_string()).or(on),
         op_timeout: op_timeout.or(Some(OP_TIMEOUT)),
         faults: Some(vec!["none".to_owned()]),
-        store: Some(std::env::temp_dir().join("tribunal-try")),
+        store: Some(std::env::temp_dir().join(format!("tribunal-try-{}", nix::unistd::getuid()))),
         ..PartialSpec::default()
     };
     let spec = CaseDraft { system, spec: given.complete() }.resolve()?;

@@ -139,13 +139,18 @@ fn true_deadlines(case: &TestCase, site: &Site) -> Option<String> {
 /// The same for the calls and the nodes that only the run has shown.
 pub(super) fn untranslated_deadlines() -> Vec<String> {
     let calls = targets_linux::clock::untranslated_waits();
-    calls.into_iter().map(describe_true_deadlines).collect()
+    let has_unfiltered = calls.contains(targets_linux::clock::UNFILTERED_CONTAINERS);
+    let of_programs = "in containers without a seccomp filter, a program that starts during a \
+                       clock fault may see the real clock";
+    let of_programs = has_unfiltered.then(|| of_programs.to_owned());
+    calls.into_iter().map(describe_true_deadlines).chain(of_programs).collect()
 }
 
 fn describe_true_deadlines(calls: &str) -> String {
     format!(
         "under clock faults, waits until an absolute time follow the real clock in {calls}, so \
-         they end early or late by the amount of the skew"
+         they end early or late by the amount of the skew (see \
+         docs/reference/faults.md#clocks-of-real-processes)"
     )
 }
 

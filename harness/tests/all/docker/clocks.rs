@@ -2,7 +2,7 @@
 
 use super::own::Image;
 use super::{require_compose, require_docker};
-use crate::support::machine::{require_clocks, require_python};
+use crate::support::machine::{require_clocks, require_fuse, require_python};
 use crate::support::tribunal;
 use std::fs;
 
@@ -23,7 +23,12 @@ const LIMIT: &str = "NOT TESTED: under clock faults, waits until an absolute tim
 
 #[test]
 fn waits_until_an_absolute_time_follow_the_clock_of_a_container() {
-    if !(require_docker() && require_compose() && require_python() && require_clocks()) {
+    if !(require_docker()
+        && require_compose()
+        && require_python()
+        && require_clocks()
+        && require_fuse())
+    {
         return;
     }
     let (image, directory) = (Image::make("clocks"), tempfile::tempdir().unwrap());
@@ -37,19 +42,21 @@ fn waits_until_an_absolute_time_follow_the_clock_of_a_container() {
     };
     let compose = format!(
         "services:\n  db:\n    image: {name}\n    environment: [PATH=/app]\n    \
-         volumes: ['.:/app:ro']\n    command: {python} /app/server.py\n"
+         volumes: ['.:/app:ro', 'data:/data']\n    command: {python} /app/server.py\n\
+         volumes: {{ data: {{}} }}\n"
     );
     fs::write(directory.join("compose.yml"), compose).unwrap();
     let of_image = format!("nodes = 1\nimage = '{name}'\nstart = '{python} server.py'");
     let of_service = "compose = 'compose.yml'\n[roles.db]";
     // By the real clock, the server's first sleep under this fault would outlast that wait.
-    for system in [&of_image, of_service] {
-        let (code, text) = run(system, "clock-offset on all with offset 12s");
+    let skew = "clock-offset on all with offset 12s";
+    let with_disk = format!("disk-slow on all for 100ms; {skew}");
+    for (system, faults) in [(&*of_image, skew), (of_service, &with_disk)] {
+        let (code, text) = run(system, faults);
         assert!(code == 0 && !text.contains(LIMIT), "{text}");
     }
 
-    // The filter would break `sudo`, so such an image gets none.
-    fs::write(directory.join("sudo"), "").unwrap();
+    // Without disk faults, a service starts as its file says, and so gets no filter.
     let (code, text) = run(of_service, "clock-step on all with offset 600s");
     assert!(code == 0 && text.contains(LIMIT), "{text}");
 }

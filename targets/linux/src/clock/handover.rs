@@ -1,20 +1,17 @@
 //! A warden for a container. The engine starts its first process, so that process installs the
 //! filter itself, and sends the listener to an abstract socket in its network namespace.
-//!
-//! A Compose project starts before its controller. Until that listens, a forked stand-in holds the
-//! listener and lets every call pass.
 
 use super::filter::filter;
 use super::syncs::{SyncTarget, note_missed};
 use super::sys::{calls, open_process};
 use super::{NodeClocks, warden};
-use crate::sys::{has_file_capabilities, leave_behind};
+use crate::sys::has_file_capabilities;
 use nix::errno::Errno;
 use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
 use nix::sched::{CloneFlags, setns};
 use std::fs::{self, File};
 use std::io;
-use std::os::fd::{AsFd, AsRawFd};
+use std::os::fd::AsFd;
 use std::os::linux::net::SocketAddrExt;
 use std::os::unix::fs::MetadataExt;
 use std::os::unix::net::{SocketAddr, UnixListener, UnixStream};
@@ -23,21 +20,13 @@ use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::time::Duration;
 use targets_core::threads;
 
-/// How often a container looks for its controller, and how many times if it has to wait for it. The
-/// attempts are counted, since the container's clocks may be skewed already.
-const CONNECT_EVERY_MS: u16 = 5;
+/// How often a container looks for its controller, and how many times. The attempts are counted,
+/// since the container's clocks may be skewed already.
+const CONNECT_EVERY: Duration = Duration::from_millis(5);
 const CONNECT_ATTEMPTS: u32 = 12_000;
 
-/// What a container does about clock faults before it runs its program.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum ClockHandover {
-    /// The run has no clock faults.
-    None,
-    /// It waits for the controller, so that its program has the node's clocks from the start.
-    AwaitController,
-    /// The controller does not exist yet.
-    UseStandIn,
-}
+/// An exec closes descriptors a moment before it maps the new clock code.
+const EXEC_ENDS_WITHIN: Duration = Duration::from_millis(20);
 
 /// Whether a container of this process's run has a disk that can lose power.
 static HAS_DISKS: AtomicBool = AtomicBool::new(false);
@@ -83,7 +72,13 @@ fn listen(pid: i32, clocks: Option<Arc<NodeClocks>>, disks: Vec<SyncTarget>) -> 
         // Without a connection, the container has ended before it ran anything.
         if let Ok((stream, _)) = socket.accept() {
             drop(socket);
-            warden::serve(&stream, clocks, disks);
+            let is_filtered = warden::serve(&stream, clocks.clone(), disks);
+            if let Some(clocks) = clocks.filter(|_| !is_filtered) {
+                // The stream has ended with an exec, which has discarded the node's clocks.
+                std::thread::sleep(EXEC_ENDS_WITHIN);
+                // It fails if the container has ended, which the run learns anyway.
+                let _ = clocks.apply(pid);
+            }
         }
     })
 }
@@ -91,63 +86,25 @@ fn listen(pid: i32, clocks: Option<Arc<NodeClocks>>, disks: Vec<SyncTarget>) -> 
 /// Lets the controller intercept `sync` and `syncfs` of this process and its descendants. The
 /// first process of a container calls it once its disks are mounted, before it starts a thread.
 pub fn report_syncs() {
-    report_calls(true, ClockHandover::None);
+    report_calls(true, false);
 }
 
-/// The same for the calls that concern its clocks, too.
-pub fn report_calls(has_disks: bool, clocks: ClockHandover) {
-    let stream = match clocks {
-        ClockHandover::None if has_disks => connect(),
-        ClockHandover::None => None,
-        ClockHandover::AwaitController => (0..CONNECT_ATTEMPTS).find_map(|_| {
-            let pause = || std::thread::sleep(Duration::from_millis(CONNECT_EVERY_MS.into()));
-            connect().ok_or_else(pause).ok()
-        }),
-        ClockHandover::UseStandIn => connect().or_else(|| start_stand_in().ok()),
+/// The same for the calls that concern its clocks, too. With `has_clocks`, it waits for the
+/// controller, so that its program has the node's clocks from the start.
+pub fn report_calls(has_disks: bool, has_clocks: bool) {
+    let connect = || address("self").and_then(|address| UnixStream::connect_addr(&address));
+    let stream = match has_clocks {
+        true => (0..CONNECT_ATTEMPTS)
+            .find_map(|_| connect().inspect_err(|_| std::thread::sleep(CONNECT_EVERY)).ok()),
+        false => has_disks.then(connect).and_then(Result::ok),
     };
-    if let Some(stream) = stream {
-        let filter = filter(clocks != ClockHandover::None, has_disks);
-        // The controller notices a connection that ends without a listener.
-        let _ = calls::install(&filter, &stream, || !may_need_new_privileges());
-    }
-}
-
-fn connect() -> Option<UnixStream> {
-    address("self").and_then(|address| UnixStream::connect_addr(&address)).ok()
-}
-
-/// Returns the stream on which the stand-in expects the listener.
-fn start_stand_in() -> io::Result<UnixStream> {
-    let (ours, theirs) = UnixStream::pair()?;
-    let mut ours = Some(ours);
-    leave_behind(|| {
-        // Its copy of our end would keep it waiting if no filter can be installed.
-        drop(ours.take());
-        stand_in(&theirs);
-    })?;
-    ours.ok_or_else(|| io::ErrorKind::NotConnected.into())
-}
-
-/// Lets every call pass, until it can give the listener to the controller.
-fn stand_in(stream: &UnixStream) {
-    // A signal to the whole container must not end it, or the filtered calls would fail.
-    let _ = nix::sys::signal::SigSet::all().thread_block();
-    let Ok(Some(listener)) = calls::receive_descriptor(stream) else { return };
-    loop {
-        let mut polled = [PollFd::new(listener.as_fd(), PollFlags::POLLIN)];
-        let _ = poll(&mut polled, 4 * CONNECT_EVERY_MS);
-        let events = polled[0].revents().unwrap_or(PollFlags::empty());
-        if events.contains(PollFlags::POLLIN) {
-            if let Ok(Some(call)) = calls::next(listener.as_fd()) {
-                calls::answer(listener.as_fd(), &call, None);
-            }
-        } else if !events.is_empty() {
-            // No process has the filter any more.
-            return;
-        }
-        if connect().is_some_and(|it| calls::send_descriptor(&it, listener.as_raw_fd()).is_ok()) {
-            return;
-        }
+    let Some(stream) = stream else { return };
+    // The controller notices a connection that ends without a listener.
+    let installed =
+        calls::install(&filter(has_clocks, has_disks), &stream, || !may_need_new_privileges());
+    if installed.is_err() && has_clocks {
+        // It now ends with the exec, after which the controller has to set the clocks again.
+        std::mem::forget(stream);
     }
 }
 

@@ -48,9 +48,7 @@ pub(crate) use unnamed_files::UNNAMED_PREFIX;
 
 pub use deadlines::untranslated_waits;
 pub(crate) use family::{open_process, thread_directory};
-pub use handover::{
-    ClockHandover, accept_calls, note_container_command, report_calls, report_syncs,
-};
+pub use handover::{accept_calls, note_container_command, report_calls, report_syncs};
 pub(crate) use syncs::SyncTarget;
 pub use syncs::may_have_missed_syncs;
 pub(crate) use warden::follow;
@@ -68,6 +66,9 @@ use targets_core::node_clock::NodeClock;
 /// The settings that keep the clock code of a process from being changed.
 pub(crate) const ADVICE: &str = "check that the kernel parameter proc_mem.force_override is \
                                  `always`, and that the sysctl kernel.yama.ptrace_scope is 0 or 1";
+
+/// The entry of [`untranslated_waits`] for whole nodes.
+pub const UNFILTERED_CONTAINERS: &str = "containers without a seccomp filter";
 
 /// Why clocks cannot be set on this machine.
 pub fn missing() -> Option<String> {
@@ -201,7 +202,7 @@ impl NodeClocks {
     /// To be called after a container's clocks were set: its filter may have been refused.
     pub fn note_missing_warden(&self) {
         if !self.state().has_warden {
-            deadlines::note_untranslated("containers whose system calls could not be intercepted");
+            deadlines::note_untranslated(UNFILTERED_CONTAINERS);
         }
     }
 

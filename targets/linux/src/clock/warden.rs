@@ -51,11 +51,16 @@ pub(crate) fn follow(
         Err(_) if !has_clocks => Ok(()),
         installed => installed,
     });
-    threads::try_spawn("warden", move || serve(&ours, clocks, Vec::from_iter(disk)))
+    threads::try_spawn("warden", move || _ = serve(&ours, clocks, Vec::from_iter(disk)))
 }
 
-/// Receives a listener, and answers its calls until no process is left.
-pub(super) fn serve(stream: &UnixStream, clocks: Option<Arc<NodeClocks>>, disks: Vec<SyncTarget>) {
+/// Receives a listener, and answers its calls until no process is left. Returns false if the stream
+/// has ended without one.
+pub(super) fn serve(
+    stream: &UnixStream,
+    clocks: Option<Arc<NodeClocks>>,
+    disks: Vec<SyncTarget>,
+) -> bool {
     match calls::receive_descriptor(stream) {
         Ok(Some(listener)) => {
             // The filter knows the calls of no other architecture.
@@ -65,10 +70,12 @@ pub(super) fn serve(stream: &UnixStream, clocks: Option<Arc<NodeClocks>>, disks:
             let clocks = clocks.unwrap_or_default();
             clocks.state().has_warden = true;
             Warden { clocks, disks, listener: listener.into() }.watch();
+            return true;
         }
         _ if disks.is_empty() => {}
         _ => syncs::note_missed(),
     }
+    false
 }
 
 struct Warden {

@@ -460,8 +460,10 @@ impl Place for Container {
             Origin::Own(_) => {
                 self.recreate("follow the clocks of", |it| it.has_clock_faults = true).is_ok()
             }
+            // A service has a gate only if its disks need the filter anyway. That sets
+            // `no_new_privs`, which would break services that run setuid programs.
             Origin::TemporaryService(_) => ContainerView::of(&self.engine, &self.container)
-                .and_then(|container| gate::announce_controller(&container))
+                .and_then(|container| gate::announce_clock_faults(&container))
                 .is_ok(),
             Origin::Service => false,
         };

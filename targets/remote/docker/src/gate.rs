@@ -1,9 +1,9 @@
-//! The gate: the first program of a service whose volumes can fail, or whose clocks can be skewed.
-//! The engine cannot start a container paused, so the gate waits until the controller has mounted
-//! the disks, lets it intercept system calls, and then becomes the service's own command.
+//! The gate: the first program of a service whose volumes can fail. The engine cannot start a
+//! container paused, so the gate waits until the controller has mounted the disks, and then becomes
+//! the service's own command.
 //!
 //! ```text
-//!   /.tribunal --gate [--clocks] VOLUME... -- COMMAND...
+//!   /.tribunal --gate VOLUME... -- COMMAND...
 //! ```
 //!
 //! It lets the service pass until the controller closes it, so that Compose can start the project.
@@ -18,7 +18,7 @@ use std::path::Path;
 use std::process::Command;
 use std::time::{Duration, Instant};
 use targets_core::node::DISK_SOURCE;
-use targets_linux::clock::{ClockHandover, report_calls};
+use targets_linux::clock::report_calls;
 
 /// Where a service has this program, and the directory that says whether the gate is closed.
 pub const PROGRAM: &str = "/.tribunal";
@@ -26,11 +26,9 @@ pub const PROGRAM: &str = "/.tribunal";
 pub const DIRECTORY: &str = "/.tribunal-gate";
 /// The first argument that makes this program the gate.
 pub const FLAG: &str = "--gate";
-/// The argument after [`FLAG`] in a run with clock faults.
-pub const CLOCKS_FLAG: &str = "--clocks";
 
 const CLOSED: &str = "closed";
-const HAS_CONTROLLER: &str = "has-controller";
+const HAS_CLOCK_FAULTS: &str = "has-clock-faults";
 const DISKS_WITHIN: Duration = Duration::from_secs(60);
 
 /// Makes the next starts of a container wait for its disks.
@@ -39,8 +37,8 @@ pub(super) fn close(container: &ContainerView) -> io::Result<()> {
 }
 
 /// Makes the next starts of a container wait until they have the node's clocks.
-pub(super) fn announce_controller(container: &ContainerView) -> io::Result<()> {
-    create_marker(container, HAS_CONTROLLER)
+pub(super) fn announce_clock_faults(container: &ContainerView) -> io::Result<()> {
+    create_marker(container, HAS_CLOCK_FAULTS)
 }
 
 fn create_marker(container: &ContainerView, name: &str) -> io::Result<()> {
@@ -54,10 +52,6 @@ pub fn pass(arguments: &[OsString]) -> io::Error {
     let (Some(volumes), Some([program, arguments @ ..])) = (parts.next(), parts.next()) else {
         return io::Error::other("expected volumes, --, and a command");
     };
-    let (has_clocks, volumes) = match volumes {
-        [flag, volumes @ ..] if flag == CLOCKS_FLAG => (true, volumes),
-        _ => (false, volumes),
-    };
     // A working directory on a volume would stay below the disk that is mounted over it.
     let directory = std::env::current_dir().unwrap_or_else(|_| "/".into());
     let began = Instant::now();
@@ -67,14 +61,7 @@ pub fn pass(arguments: &[OsString]) -> io::Error {
         }
         std::thread::sleep(Duration::from_millis(5));
     }
-    let clocks = match has_clocks {
-        true if Path::new(DIRECTORY).join(HAS_CONTROLLER).exists() => {
-            ClockHandover::AwaitController
-        }
-        true => ClockHandover::UseStandIn,
-        false => ClockHandover::None,
-    };
-    report_calls(!volumes.is_empty() && volumes.iter().all(has_disk), clocks);
+    report_calls(true, Path::new(DIRECTORY).join(HAS_CLOCK_FAULTS).exists());
     Command::new(program).args(arguments).current_dir(directory).exec()
 }
 

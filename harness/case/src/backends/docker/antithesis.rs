@@ -11,7 +11,6 @@
 
 pub use super::project::Project;
 
-use super::overlay::GateNeeds;
 use super::storage::SharedMounts;
 use harness_config::exit::Failure;
 use harness_config::terminal::output::tell;
@@ -135,24 +134,12 @@ impl Project {
         }
         // The engine has to be able to mount the store in any case.
         let file = file(Path::new(&spec.target))?;
-        Self::start_unless_running(
-            &file,
-            &spec.store,
-            &[],
-            GateNeeds::default(),
-            &SharedMounts::default(),
-        )
+        Self::start_unless_running(&file, &spec.store, &[], false, &SharedMounts::default())
     }
 
     /// Starts the project of this folder, unless it runs already.
     pub fn start(given: &Path) -> Result<Option<Self>, Failure> {
         let (file, scratch) = (file(given)?, std::env::temp_dir());
-        Self::start_unless_running(
-            &file,
-            &scratch,
-            &[],
-            GateNeeds::default(),
-            &SharedMounts::default(),
-        )
+        Self::start_unless_running(&file, &scratch, &[], false, &SharedMounts::default())
     }
 }

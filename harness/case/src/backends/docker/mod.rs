@@ -207,7 +207,7 @@ fn give_away(path: &Path, owner: (u32, u32)) {
 }
 
 fn outside(launch: &Launch<'_>) -> ExitCode {
-    let Launch { spec, run, system, needs_disks, needs_clocks, .. } = launch;
+    let Launch { spec, run, system, needs_disks, .. } = launch;
     // Removed after the controller, which is in its network.
     let mut _project = None;
     let ended = errand(launch).and_then(|mut errand| {
@@ -216,8 +216,8 @@ fn outside(launch: &Launch<'_>) -> ExitCode {
         sweep_left_overs(&engine);
         if let CaseSpec { compose: Some(file), services: names, .. } = spec {
             let shared = storage::SharedMounts::of(*system);
-            let needs = overlay::GateNeeds { disks: *needs_disks, clocks: *needs_clocks };
-            _project = Project::start_unless_running(file, &spec.store, names, needs, &shared)?;
+            _project =
+                Project::start_unless_running(file, &spec.store, names, *needs_disks, &shared)?;
             let found = compose::find(&engine, file, names).map_err(|error| no_services(&error));
             let mut services = found?;
             services.port = system.port();

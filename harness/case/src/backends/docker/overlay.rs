@@ -1,5 +1,5 @@
 //! A second Compose file for a project that a run starts. It gives every service a directory for
-//! its assertions and the copies of its bind mounts, and a gate to nodes with disk or clock faults.
+//! its assertions and the copies of its bind mounts, and nodes whose disks can fail a gate.
 
 use super::mount_plan::{Bind, MountPlan};
 use serde::{Deserialize, Serialize};
@@ -13,13 +13,6 @@ use targets_docker::copies::{below, original_on_host};
 use targets_docker::project::Volume;
 use targets_docker::{HostPaths, compose, gate};
 
-/// The faults of a run for which the nodes need a gate.
-#[derive(Clone, Copy, Debug, Default, Hash)]
-pub(super) struct GateNeeds {
-    pub(super) disks: bool,
-    pub(super) clocks: bool,
-}
-
 /// What the overlay needs to know about a container that Compose has created without it.
 #[derive(Debug, Serialize, Deserialize)]
 pub(super) struct ContainerLayout {
@@ -30,9 +23,6 @@ pub(super) struct ContainerLayout {
     command: Vec<String>,
     /// Where it has volumes that can fail.
     disks: Vec<String>,
-    /// Whether its clocks may be skewed.
-    #[serde(default)]
-    pub(super) has_clocks: bool,
 }
 
 impl ContainerLayout {
@@ -53,7 +43,6 @@ impl ContainerLayout {
             targets,
             command: [&container["Path"]].into_iter().chain(arguments).map(text).collect(),
             disks: Vec::new(),
-            has_clocks: false,
         }
     }
 
@@ -166,18 +155,16 @@ impl Overlay {
         }
     }
 
-    /// Puts the gate before the command of a service that has disk or clock faults.
+    /// Puts the gate before the command of a service that has disks.
     pub(super) fn add_gate(&mut self, container: &ContainerLayout) -> io::Result<()> {
-        let ContainerLayout { service, command, disks, has_clocks, .. } = container;
-        if disks.is_empty() && !has_clocks {
+        let ContainerLayout { service, command, disks, .. } = container;
+        if disks.is_empty() {
             return Ok(());
         }
         let directory = self.directory(&format!("gate-{service}"), 0o755)?;
         self.mount(service, &directory, gate::DIRECTORY, "z");
         self.mount(service, &std::env::current_exe()?, gate::PROGRAM, "ro");
-        let own = [gate::PROGRAM, gate::FLAG].into_iter();
-        let own = own.chain(has_clocks.then_some(gate::CLOCKS_FLAG));
-        let own = own.chain(disks.iter().map(String::as_str));
+        let own = [gate::PROGRAM, gate::FLAG].into_iter().chain(disks.iter().map(String::as_str));
         if let Some(entry) = self.services.get_mut(service) {
             entry["entrypoint"] = own.chain(["--"]).map(escape).collect();
             entry["command"] = command.iter().map(|it| escape(it)).collect();

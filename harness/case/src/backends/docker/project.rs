@@ -12,7 +12,7 @@ use super::compose_config::{ProjectError, is_enabled, keys, service_of};
 use super::compose_file::{active_profiles, override_of, program, read_config};
 use super::kept_projects::{KeptProject, ProjectLayout, Slot};
 use super::mount_plan::MountPlan;
-use super::overlay::{ContainerLayout, GateNeeds, Overlay};
+use super::overlay::{ContainerLayout, Overlay};
 use super::owner;
 use super::storage::{self, SharedMounts};
 use harness_config::exit::Failure;
@@ -63,13 +63,12 @@ pub(super) fn not_installed(file: &Path) -> Failure {
 
 impl Project {
     /// Starts the project of a file with these nodes, also those of inactive profiles. With
-    /// `needs`, their volumes can fail or their clocks be skewed. Its files are kept below
-    /// `scratch`.
+    /// `has_disks`, their volumes can fail. Its files are kept below `scratch`.
     pub(super) fn start_unless_running(
         file: &Path,
         scratch: &Path,
         nodes: &[String],
-        needs: GateNeeds,
+        has_disks: bool,
         shared: &SharedMounts,
     ) -> Result<Option<Self>, Failure> {
         let engine = Engine::find().map_err(failed)?;
@@ -97,10 +96,10 @@ impl Project {
             // The previous run may have been killed.
             project::remove_state(&project.engine, &project.name).map_err(failed)?;
         }
-        let fingerprint = fingerprint(&project.file, nodes, needs, shared);
+        let fingerprint = fingerprint(&project.file, nodes, has_disks, shared);
         let (layout, is_new) = match kept.layout.take().filter(|it| it.fingerprint == fingerprint) {
             Some(layout) => (layout, false),
-            None => (project.inspect(nodes, needs, shared, fingerprint)?, true),
+            None => (project.inspect(nodes, has_disks, shared, fingerprint)?, true),
         };
         let mut plan = storage::plan(&layout, shared, scratch);
         storage::copy(&project.engine, &project.name, &mut plan)?;
@@ -119,7 +118,7 @@ impl Project {
     fn inspect(
         &mut self,
         nodes: &[String],
-        needs: GateNeeds,
+        has_disks: bool,
         shared: &SharedMounts,
         fingerprint: u64,
     ) -> Result<ProjectLayout, Failure> {
@@ -150,8 +149,7 @@ impl Project {
         let created = project::containers(&self.engine, &self.name).map_err(failed)?;
         let containers = created.iter().map(|container| {
             let mut layout = ContainerLayout::of(container);
-            layout.has_clocks = needs.clocks && of_nodes.contains(&layout.service);
-            if needs.disks && of_nodes.contains(&layout.service) {
+            if has_disks && of_nodes.contains(&layout.service) {
                 let id = container["Id"].as_str().unwrap_or_default();
                 layout.add_disks(&project::own_volumes(&self.engine, &created, id));
             }
@@ -336,10 +334,10 @@ fn register(engine: &Engine, file: &Path, slot: Option<&Slot>) -> Result<KeptPro
 }
 
 /// A project whose files were edited during a search is inspected again.
-fn fingerprint(file: &Path, nodes: &[String], needs: GateNeeds, shared: &SharedMounts) -> u64 {
+fn fingerprint(file: &Path, nodes: &[String], has_disks: bool, shared: &SharedMounts) -> u64 {
     let files = [file.to_owned(), file.with_file_name(".env")].into_iter().chain(override_of(file));
     let mut hasher = DefaultHasher::new();
-    (Vec::from_iter(files.map(|it| std::fs::read(it).ok())), nodes, needs).hash(&mut hasher);
+    (Vec::from_iter(files.map(|it| std::fs::read(it).ok())), nodes, has_disks).hash(&mut hasher);
     shared.hash(&mut hasher);
     hasher.finish()
 }
