@@ -162,6 +162,9 @@ impl Warden {
         });
         match applied {
             Ok(()) => state.followed += 1,
+            // Older Go runtimes make the call in each new thread, and a program may be killed here.
+            Err(_) if is_further_thread(call.thread) => {}
+            Err(_) if !calls::still_waits(self.listener(), call) => {}
             Err(error) => {
                 let error = with_advice(error);
                 let reason = format!("one of its child programs sees the real time: {error}");
@@ -210,6 +213,10 @@ impl Warden {
         }
         memory.write_all_at(bytes, place).ok()
     }
+}
+
+fn is_further_thread(thread: i32) -> bool {
+    Process::new(thread).is_err() && Process::of_thread(thread).is_ok()
 }
 
 fn is_only_thread(thread: i32) -> bool {
