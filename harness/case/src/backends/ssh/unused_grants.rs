@@ -6,7 +6,7 @@ use checkers_core::history::model::{Effect, FaultSpan};
 use nemesis::catalogue::Class;
 use nemesis::fault::Need;
 use nemesis::registry::{self, FaultType};
-use targets_ssh::Hosts;
+use targets_ssh::{Host, Hosts};
 
 /// `commands` are the names of the faults in the system's file.
 pub(super) fn describe(hosts: &Hosts, faults: &[FaultSpan], commands: &[&str]) -> Option<String> {
@@ -22,7 +22,7 @@ pub(super) fn describe(hosts: &Hosts, faults: &[FaultSpan], commands: &[&str]) -
     };
     let needed = |kinds: &[FaultKind], need: Need| used(kinds, &|it| it.needs.contains(&need));
     let corrupts = |it: &FaultType| it.entry().is_some_and(|entry| entry.class == Class::Corrupt);
-    let (grants, settings) = (hosts.grants(), || hosts.hosts.iter().map(|host| host.settings()));
+    let (grants, settings) = (hosts.grants(), || hosts.hosts.iter().map(Host::settings));
     let granted_and_used = [
         ("kill", grants.kill, needed(&[FaultKind::Crash, FaultKind::Power], Need::Process)),
         ("pause", grants.pause, needed(&[FaultKind::Pause], Need::Pause)),

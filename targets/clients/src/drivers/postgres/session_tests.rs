@@ -1,5 +1,7 @@
 //! Opens sessions on a mock server that fails at a chosen step.
 
+#![allow(clippy::unwrap_used, reason = "helpers of tests may panic as tests do")]
+
 use super::super::sql::transaction::Variety;
 use super::address::Address;
 use super::session::{DIALECT, Session};
