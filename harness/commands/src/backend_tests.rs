@@ -28,7 +28,7 @@ fn a_toy_backend_runs_a_test_and_its_record_names_it() {
     assert_eq!(record.facts.faults, ["kill-one"]);
     assert_eq!(
         record.facts.environment_warning.as_deref(),
-        Some("disk: no-floppy\nnot injected for that reason: power-all")
+        Some("disk: no-floppy\nnot injected for that reason: power-all [unsupported]")
     );
     assert_eq!(TestCase::of_record(&record).unwrap().environment.to_string(), "toy:no-floppy");
     assert!(record.facts.repeat_command.contains("--on toy:no-floppy"));
