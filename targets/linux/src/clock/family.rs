@@ -20,6 +20,16 @@ const TRIES: u32 = 1000;
 const LOOKS: u32 = 5000;
 const PAUSE: Duration = Duration::from_micros(200);
 
+/// Resumes a stopped process when it is dropped.
+pub(super) struct Stopped(Pid);
+
+impl Drop for Stopped {
+    fn drop(&mut self) {
+        // This fails only if the process has ended.
+        let _ = kill(self.0, Signal::SIGCONT);
+    }
+}
+
 /// A process that can be seen.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Process {
@@ -160,23 +170,27 @@ impl Process {
         places: &[Range<u64>],
         act: impl FnOnce() -> io::Result<T>,
     ) -> io::Result<T> {
+        let _stopped = self.stop_outside_of(places)?;
+        act()
+    }
+
+    /// Stops the process at a moment when no thread is in these places. Returns `None` if it was
+    /// stopped already, since it must then stay stopped.
+    pub(super) fn stop_outside_of(&self, places: &[Range<u64>]) -> io::Result<Option<Stopped>> {
         if self.stands() {
             return match self.is_clear_of(places)? {
-                true => act(),
+                true => Ok(None),
                 false => Err(io::Error::other("it is stopped inside a clock call")),
             };
         }
         let pid = Pid::from_raw(self.pid);
         for _ in 0..TRIES {
             kill(pid, Signal::SIGSTOP)?;
-            let is_clear = self.is_clear_of(places);
-            if let Ok(true) = is_clear {
-                let done = act();
-                kill(pid, Signal::SIGCONT)?;
-                return done;
+            let stopped = Stopped(pid);
+            if self.is_clear_of(places)? {
+                return Ok(Some(stopped));
             }
-            kill(pid, Signal::SIGCONT)?;
-            is_clear?;
+            drop(stopped);
             std::thread::sleep(PAUSE);
         }
         Err(io::Error::other("it is continuously reading the clock"))

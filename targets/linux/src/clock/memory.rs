@@ -151,6 +151,11 @@ impl<'a> Memory<'a> {
         self.lead(false)
     }
 
+    /// The addresses of all clock code, both the kernel's and ours.
+    pub(super) fn clock_code(&self) -> Range<u64> {
+        self.begin..self.begin + self.layout.image.len() as u64
+    }
+
     /// Where no thread may stand while instructions are changed.
     pub(super) fn changed(&self) -> Vec<Range<u64>> {
         let changed = |(begin, _): (usize, _)| {

@@ -53,7 +53,7 @@ pub(crate) use syncs::SyncTarget;
 pub use syncs::may_have_missed_syncs;
 pub(crate) use warden::follow;
 
-use family::Process;
+use family::{Process, Stopped};
 use memory::{Both, Layout, Memory};
 use nix::libc;
 use settings::Settings;
@@ -247,8 +247,10 @@ impl State {
     fn apply_to_family(&mut self, pid: i32) -> io::Result<()> {
         let layout = Layout::new().map_err(io::Error::other)?;
         let node = Process::new(pid)?;
+        let family = node.family()?;
+        let _stopped = self.stop_before_change(&family, &layout);
         let mut result = Ok(());
-        for process in node.family()? {
+        for process in family {
             let memory = Memory::of(&process.folder, &layout);
             let applied = memory.and_then(|memory| self.apply(&process, &memory));
             // Others may end at any time.
@@ -257,6 +259,21 @@ impl State {
             }
         }
         result
+    }
+
+    /// Stops all processes whose clocks are about to change. The processes share one timeline, so
+    /// one that kept its old rate while the others were changed would see its monotonic clock jump.
+    fn stop_before_change(&self, family: &[Process], layout: &Layout) -> Vec<Stopped> {
+        let is_asked = self.asked.iter().any(|clock| *clock != Clock::default());
+        if !is_asked && self.clocks().is_none() {
+            return Vec::new();
+        }
+        // A process that cannot be stopped here is reported when its clocks are set.
+        let stop = |process: &Process| {
+            let memory = Memory::of(&process.folder, layout).ok()?;
+            process.stop_outside_of(&[memory.clock_code()]).ok()?
+        };
+        family.iter().filter_map(stop).collect()
     }
 
     /// Gives one process the clocks that are asked for. What is asked begins when the process is

@@ -299,3 +299,25 @@ proptest! {
         }
     }
 }
+
+#[test]
+fn a_slower_rate_does_not_set_back_the_monotonic_clock_of_any_child_process() {
+    let directory = tempfile::tempdir().unwrap();
+    let program = compile(directory.path(), &["cc", "-O1"], "steps.c", "steps");
+    let mut command = Command::new(program);
+    let mut parent = command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap();
+    let mut lines = BufReader::new(parent.stdout.take().unwrap()).lines().map(Result::unwrap);
+    assert_eq!(lines.next().unwrap(), "ready");
+
+    let (clocks, pid) = (NodeClocks::default(), parent.id().cast_signed());
+    clocks.begin();
+    // The first change patches the clock code; later ones replace only its settings.
+    for rate_ppm in [-900_000, 0, -900_000] {
+        clocks.set(Which::All, &Clock { rate_ppm, ..Clock::default() }, Some(pid)).unwrap();
+    }
+    assert!(clocks.ahead_ns(Which::All, pid).unwrap() < 0);
+
+    drop(parent.stdin.take());
+    assert_eq!(lines.collect::<Vec<_>>(), Vec::<String>::new());
+    assert!(parent.wait().unwrap().success());
+}
