@@ -1,13 +1,12 @@
 //! The `[client]` table of a system's file. Drivers declare its keys, so it has no field for any.
 
 use super::error::ConfigError;
-use super::literal_secrets::literal_secrets;
 use super::request::Operation;
 use super::{ClientDriver, all};
 use crate::description::{OPERATIONS, Request, without_password};
 use serde::de::{self, DeserializeOwned, DeserializeSeed, MapAccess, Visitor};
 use serde::{Deserialize, Deserializer, Serialize};
-use serde_json::{Value, json};
+use serde_json::Value;
 use std::collections::BTreeMap;
 use std::fmt;
 
@@ -167,18 +166,10 @@ impl ClientConfig {
         redacted
     }
 
-    /// The values that [`Self::redacted`] leaves out, and that a system may print or store.
-    #[doc(hidden)]
-    pub fn literal_secrets(&self) -> Vec<String> {
+    /// The values of the keys that are declared as secret.
+    pub(super) fn secret_values(&self) -> impl Iterator<Item = &Value> {
         let is_secret = |name| declarations(name).any(|key| key.secrecy == Secrecy::Secret);
-        let of_keys = self.values.iter().filter(|(name, _)| is_secret(name));
-        // A key that is a single string is a credential, whatever its name.
-        let of_keys = of_keys.flat_map(|(_, value)| literal_secrets("secret", value));
-        let of_requests =
-            self.requests.values().flat_map(|Operation { headers, request, .. }| {
-                literal_secrets("", &json!([headers, { "send": request.send }]))
-            });
-        of_keys.chain(of_requests).collect()
+        self.values.iter().filter(move |(name, _)| is_secret(name)).map(|(_, value)| value)
     }
 
     /// Applies the rules that follow from the declarations of keys.

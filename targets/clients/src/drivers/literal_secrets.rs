@@ -1,9 +1,25 @@
 //! Finds the secrets that a system file spells out in its secret keys, headers and requests.
 
+use super::config::ClientConfig;
 use super::http::is_public_header;
+use super::request::Operation;
 use percent_encoding::percent_decode_str;
-use serde_json::Value;
+use serde_json::{Value, json};
 use targets_core::secrets::{secrets_in_address, secrets_in_field};
+
+impl ClientConfig {
+    /// The values that [`Self::redacted`] leaves out, and that a system may print or store.
+    #[doc(hidden)]
+    pub fn literal_secrets(&self) -> Vec<String> {
+        // A key that is a single string is a credential, whatever its name.
+        let of_keys = self.secret_values().flat_map(|value| literal_secrets("secret", value));
+        let of_requests =
+            self.operations().values().flat_map(|Operation { headers, request, .. }| {
+                literal_secrets("", &json!([headers, { "send": request.send }]))
+            });
+        of_keys.chain(of_requests).collect()
+    }
+}
 
 /// The secrets in a value that is left out of stored runs, and in all its fields.
 pub fn literal_secrets(name: &str, value: &Value) -> Vec<String> {
