@@ -205,7 +205,7 @@ fn effects_in_another_order_do_not_pass() {
 fn a_broken_invariant_reaches_every_exit_status() {
     let Some(system) = signup() else { return };
     system.edit("tribunal.toml", "[cluster]", "[cluster]\nverify = 'test ! -e broken'");
-    system.edit("tribunal.toml", "[checks]", "[checks]\nconverge-within = '1s'");
+    system.edit("tribunal.toml", "[cluster]", "[checks]\nconverge-within = '1s'\n[cluster]");
     let tests = "import os, pytest\ndef test_a(tribunal): open(os.environ['FILE'], 'w')\n";
     let expected_failure = "@pytest.mark.xfail\ndef test_b(): assert False";
     for (last, runner) in [
