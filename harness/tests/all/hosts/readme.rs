@@ -165,17 +165,23 @@ fn a_staging_test_is_previewed() {
         on(host, words).current_dir(&directory).output().is_ok_and(|it| it.status.success())
     };
     assert!(succeeds("a", "sh -e certify.sh"));
-    for host in HOSTS {
-        let flags = "--listen-client-urls https://0.0.0.0:2379,http://127.0.0.1:2378 \
-                     --advertise-client-urls https://0.0.0.0:2379 --bcrypt-cost 4 \
-                     --cert-file examples/staging/ca.pem --key-file server.key";
+    // The hosts form one cluster, since a client uses the token from one node on the others.
+    for (number, host) in (2..).zip(HOSTS) {
+        let flags = format!(
+            "--listen-client-urls https://0.0.0.0:2379,http://127.0.0.1:2378 \
+             --advertise-client-urls https://0.0.0.0:2379 --bcrypt-cost 4 \
+             --cert-file examples/staging/ca.pem --key-file server.key \
+             --listen-peer-urls http://0.0.0.0:2380 \
+             --initial-advertise-peer-urls http://10.98.0.{number}:2380 --initial-cluster \
+             a=http://10.98.0.2:2380,b=http://10.98.0.3:2380,c=http://10.98.0.4:2380"
+        );
         staging.start_server(host, &format!("etcd --name {host} {flags}"));
-        assert!(within(60, || succeeds(
-            host,
-            "etcdctl --endpoints 127.0.0.1:2378 endpoint health"
-        )));
-        assert!(succeeds(host, "sh -e users.sh"));
     }
+    for host in HOSTS {
+        let is_healthy = || succeeds(host, "etcdctl --endpoints 127.0.0.1:2378 endpoint health");
+        assert!(within(60, is_healthy));
+    }
+    assert!(succeeds("a", "sh -e users.sh"));
     if require_links(&staging) {
         check(&staging, STAGING);
     }
