@@ -25,9 +25,6 @@ use targets_core::threads;
 const CONNECT_EVERY: Duration = Duration::from_millis(5);
 const CONNECT_ATTEMPTS: u32 = 12_000;
 
-/// An exec closes descriptors a moment before it maps the new clock code.
-const EXEC_ENDS_WITHIN: Duration = Duration::from_millis(20);
-
 /// Whether a container of this process's run has a disk that can lose power.
 static HAS_DISKS: AtomicBool = AtomicBool::new(false);
 
@@ -75,12 +72,23 @@ fn listen(pid: i32, clocks: Option<Arc<NodeClocks>>, disks: Vec<SyncTarget>) -> 
             let is_filtered = warden::serve(&stream, clocks.clone(), disks);
             if let Some(clocks) = clocks.filter(|_| !is_filtered) {
                 // The stream has ended with an exec, which has discarded the node's clocks.
-                std::thread::sleep(EXEC_ENDS_WITHIN);
+                wait_for_clock_code(pid);
                 // It fails if the container has ended, which the run learns anyway.
                 let _ = clocks.apply(pid);
             }
         }
     })
+}
+
+/// An exec replaces the address space, then closes descriptors, and only then maps the clock code.
+fn wait_for_clock_code(pid: i32) {
+    let is_loading = || {
+        let maps = fs::read_to_string(format!("/proc/{pid}/maps")).unwrap_or_default();
+        !maps.is_empty() && !maps.contains("[vdso]")
+    };
+    for _ in (0..CONNECT_ATTEMPTS).take_while(|_| is_loading()) {
+        std::thread::sleep(CONNECT_EVERY);
+    }
 }
 
 /// Lets the controller intercept `sync` and `syncfs` of this process and its descendants. The

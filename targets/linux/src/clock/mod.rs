@@ -244,6 +244,11 @@ impl State {
         (!are_true).then_some([monotonic, wall])
     }
 
+    /// Whether a fault asks for wrong clocks, or an earlier one has left them wrong.
+    fn has_skew(&self) -> bool {
+        self.asked.iter().any(|clock| *clock != Clock::default()) || self.clocks().is_some()
+    }
+
     fn apply_to_family(&mut self, pid: i32) -> io::Result<()> {
         let layout = Layout::new().map_err(io::Error::other)?;
         let node = Process::new(pid)?;
@@ -264,8 +269,7 @@ impl State {
     /// Stops all processes whose clocks are about to change. The processes share one timeline, so
     /// one that kept its old rate while the others were changed would see its monotonic clock jump.
     fn stop_before_change(&self, family: &[Process], layout: &Layout) -> Vec<Stopped> {
-        let is_asked = self.asked.iter().any(|clock| *clock != Clock::default());
-        if !is_asked && self.clocks().is_none() {
+        if !self.has_skew() {
             return Vec::new();
         }
         // A process that cannot be stopped here is reported when its clocks are set.
@@ -280,7 +284,6 @@ impl State {
     /// ready for it: a clock that changed its rate a moment before would jump.
     fn apply(&mut self, process: &Process, memory: &Memory<'_>) -> io::Result<()> {
         let places = memory.changed();
-        let is_asked = self.asked.iter().any(|clock| *clock != Clock::default());
         match memory.is_bent()? {
             true => {
                 self.set_now();
@@ -289,7 +292,7 @@ impl State {
                     None => process.while_still(&places, || memory.set_right()),
                 }
             }
-            false if is_asked || self.clocks().is_some() => process.while_still(&places, || {
+            false if self.has_skew() => process.while_still(&places, || {
                 self.set_now();
                 self.clocks().map_or(Ok(()), |clocks| memory.bend(&clocks))
             }),
