@@ -44,9 +44,7 @@ pub fn has_final_reads(workload: &Workload, settings: &Settings, history: &Histo
 
 /// Whether the workload runs test commands, which check the system by themselves.
 pub fn runs_test_commands(workload: &Workload) -> bool {
-    workload.interface == Interface::Commands
-        && !user_operations::are_used_by(workload)
-        && !crate::submissions::are_used_by(workload)
+    workload.properties().runs_test_commands
 }
 
 /// The function that a workload cannot do without and the target does not serve, if there is one.

@@ -1,6 +1,5 @@
 //! Repeats an operation that has succeeded, in such a way that a healthy system accepts it again.
 
-use crate::read_back::data_model;
 use crate::workload::Workload;
 use checkers::final_state::DataModel;
 use checkers_core::history::{Datum, Event, History, Op};
@@ -31,10 +30,7 @@ impl Repeater {
     pub fn new(workload: &Workload, history: &History) -> Self {
         // Generators count their values up, by a few for each operation at most.
         let last_value = 10 * history.len() as i64;
-        Self {
-            model: data_model(workload.interface).filter(|_| !workload.uses_revisions()),
-            last_value,
-        }
+        Self { model: workload.properties().data_model, last_value }
     }
 
     /// The operation, after those that prepare for it. Nothing if its success depends on a state
