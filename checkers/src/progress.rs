@@ -7,17 +7,18 @@
 //!                                             '--------' recovery: fault-free time in an outage
 //! ```
 //!
-//! A history without successful operations satisfies every consistency model, so a run that was
-//! mostly an outage is `unknown`. Only a deadline from the user makes an outage a violation: a
-//! slow machine can cause one too.
+//! A history without successful operations satisfies every consistency model, so a run that did
+//! too little work is `unknown`. Only a deadline from the user makes an outage a violation: a slow
+//! machine can cause one too.
 
 use checkers_core::evidence_ops::evidence_at;
 use checkers_core::history::model::adapter::errors::ErrorKind;
-use checkers_core::history::{Event, EventType, History, Value};
+use checkers_core::history::{Event, EventType, History, Symbol, Value};
 use checkers_core::reason::Reason;
 use checkers_core::timeline::{Span, Timeline, length, overlap};
 use checkers_core::verdict::{Evidence, Judgement, OrderEvidence, Verdict};
 use checkers_core::words::{quoted, seconds};
+use std::collections::BTreeMap;
 
 const SECOND_NS: u64 = 1_000_000_000;
 
@@ -29,19 +30,20 @@ const FAILURES_MIN: u64 = 20;
 const SLOW_FAILURE_NS: u64 = SECOND_NS / 2;
 const SLOW_FAILURE_WEIGHT: u64 = 5;
 
-/// The fault-free time that an outage may use up to recover from a fault, as for an election.
-const RECOVERY_ALLOWANCE_NS: u64 = 3 * SECOND_NS;
+/// An outage that begins so soon after a fault is its consequence. A later one may last as long.
+const AFTERMATH_NS: u64 = 3 * SECOND_NS;
 
-/// An outage may cover most of a run if it is shorter than this, as in a run of a few seconds.
-const LONG_OUTAGE_NS: u64 = 8 * SECOND_NS;
+/// The fault-free time that a system may take to recover from a fault.
+const RECOVERY_NS: u64 = 30 * SECOND_NS;
+
+/// Faults may leave no work between them if they span less than this, as in a hunt's short case.
+const LONG_SERIES_NS: u64 = 8 * SECOND_NS;
 
 /// Fewer successes test almost nothing, unless few operations were planned.
 const ACKNOWLEDGED_MIN: u64 = 20;
 
 /// The most that is quoted of an error, in characters.
 const ERROR_CHARS_MAX: usize = 80;
-
-const ADVICE: &str = "see the logs of the nodes, or use a longer --fault-interval or --op-timeout";
 
 /// Judges progress. `reads` are the functions that change nothing, and `planned` is how many
 /// operations the main phase was to have. With `recovery_ms`, an outage that goes on for longer
@@ -109,9 +111,7 @@ fn check_with(
     let verdict = match late {
         Some(evidence) => Verdict::Invalid { evidence: Box::new(Evidence::Order(evidence)) },
         None if reasons.is_empty() => Verdict::Valid,
-        None => Verdict::Unknown {
-            why: format!("too little progress: {} ({ADVICE})", reasons.join("; ")),
-        },
+        None => Verdict::Unknown { why: format!("too little progress: {}", reasons.join("; ")) },
     };
     let claim = match bound_ns {
         Some(bound_ns) => format!("{target} recovers within {}", seconds(bound_ns)),
@@ -144,6 +144,17 @@ impl Outage {
         self.weight >= FAILURES_MIN && length(self.span) >= SECOND_NS
     }
 
+    /// How much of its fault-free time is explained.
+    fn allowance_ns(&self, timeline: &Timeline) -> u64 {
+        // Holders stall and vanish on purpose, and a lock recovers from that as from a fault.
+        if self.span.1 < timeline.first_fault_ns {
+            return if self.is_contention { AFTERMATH_NS } else { 0 };
+        }
+        let beginning = (self.span.0.saturating_sub(AFTERMATH_NS), self.span.0 + SECOND_NS);
+        let is_near_fault = timeline.fault_free_ns(beginning) < length(beginning);
+        if is_near_fault { RECOVERY_NS } else { AFTERMATH_NS }
+    }
+
     fn last_error(&self, history: &History) -> String {
         let error = history.events()[self.last_completion].error;
         quoted(error.map_or("no response", |error| history.text(error)), ERROR_CHARS_MAX)
@@ -155,9 +166,10 @@ impl Outage {
 struct Class {
     name: &'static str,
     attempts: u64,
-    /// The attempts that found a lock held: under contention most do, on a healthy system too.
-    contended: u64,
     acknowledged: u64,
+    /// The answers and the attempts since the first fault, or of a whole run without faults. A
+    /// request to a node that a fault has stopped is no attempt.
+    work: (u64, u64),
     last_ok_ns: u64,
     outages: Vec<Outage>,
     ongoing: Option<Outage>,
@@ -181,6 +193,8 @@ fn classify(
     }
     let reads: Vec<_> = reads.iter().filter_map(|f| history.symbols.get(f)).collect();
     let txn = history.symbols.get("txn");
+    let work_begins_ns = work_begins_ns(timeline);
+    let downtimes = Downtimes::of(history);
     let named = |name| Class { name, ..Class::default() };
     let (mut classes, mut final_reads) = ([named("reads"), named("writes")], Class::default());
     for (complete, invoke) in invocations.into_iter().enumerate() {
@@ -193,7 +207,12 @@ fn classify(
                 final_reads.record(history, invoke, complete, is_conflict);
             }
         } else if event.time_ns >= timeline.main.0 {
-            classes[usize::from(!is_read)].record(history, invoke, complete, is_conflict);
+            let class = &mut classes[usize::from(!is_read)];
+            let is_answer = class.record(history, invoke, complete, is_conflict);
+            if event.time_ns >= work_begins_ns && (is_answer || !downtimes.covers(event)) {
+                class.work.0 += u64::from(is_answer);
+                class.work.1 += 1;
+            }
         }
     }
     classes[0].after_heal = final_reads.outages.pop().or(final_reads.ongoing);
@@ -203,14 +222,50 @@ fn classify(
     classes
 }
 
+fn work_begins_ns(timeline: &Timeline) -> u64 {
+    if timeline.first_fault_ns < timeline.main.1 {
+        timeline.first_fault_ns
+    } else {
+        timeline.main.0
+    }
+}
+
+/// When faults had killed or paused each node, in order and without overlaps.
+struct Downtimes(BTreeMap<Symbol, Vec<Span>>);
+
+impl Downtimes {
+    fn of(history: &History) -> Self {
+        let mut all = BTreeMap::<_, Vec<Span>>::new();
+        for fault in &history.model().faults {
+            let span = (fault.began.time_ns, fault.ended.map_or(u64::MAX, |at| at.time_ns));
+            let nodes = fault.killed.iter().chain(&fault.paused);
+            for node in nodes.filter_map(|node| history.symbols.get(node)) {
+                let spans = all.entry(node).or_default();
+                match spans.last_mut().filter(|last| last.1 >= span.0) {
+                    Some(last) => last.1 = last.1.max(span.1),
+                    None => spans.push(span),
+                }
+            }
+        }
+        Self(all)
+    }
+
+    fn covers(&self, invocation: &Event) -> bool {
+        let Some(spans) = invocation.node.and_then(|node| self.0.get(&node)) else { return false };
+        let next = spans.partition_point(|span| span.1 < invocation.time_ns);
+        spans.get(next).is_some_and(|span| span.0 <= invocation.time_ns)
+    }
+}
+
 impl Class {
+    /// Returns whether the system has answered: under contention, most attempts find a lock held.
     fn record(
         &mut self,
         history: &History,
         invoke: usize,
         complete: usize,
         is_conflict: fn(&str) -> bool,
-    ) {
+    ) -> bool {
         let events = history.events();
         let (began_ns, now_ns) = (events[invoke].time_ns, events[complete].time_ns);
         let Event { kind, error, .. } = events[complete];
@@ -218,7 +273,6 @@ impl Class {
             && kind == EventType::Fail
             && error.is_some_and(|it| ErrorKind::of(history.text(it)) == ErrorKind::LockHeld);
         self.attempts += 1;
-        self.contended += u64::from(is_contended);
         let is_conflict =
             kind == EventType::Fail && error.is_some_and(|it| is_conflict(history.text(it)));
         if kind == EventType::Ok || is_conflict && self.acknowledged > 0 {
@@ -227,7 +281,7 @@ impl Class {
             // The odd refusal between two successes is not worth a figure.
             let is_outage = |outage: &Outage| outage.weight >= SLOW_FAILURE_WEIGHT;
             self.outages.extend(self.ongoing.take().filter(is_outage));
-            return;
+            return true;
         }
         let from_ns = began_ns.max(self.last_ok_ns);
         let outage = self.ongoing.get_or_insert(Outage {
@@ -244,36 +298,28 @@ impl Class {
             false => 1,
         };
         (outage.attempts[1], outage.last_completion) = (outage.attempts[1].max(invoke), complete);
+        is_contended
     }
 
     /// Why too few operations of this class succeeded for a pass to mean much, if that is so.
     fn insufficient(&self, history: &History, timeline: &Timeline) -> Option<String> {
-        let Self { name, attempts, acknowledged, .. } = *self;
+        let Self { name, work: (answers, attempts), .. } = *self;
         let outages = || self.outages.iter().filter(|outage| outage.is_significant());
         let span = |outage: &Outage| overlap(outage.span, timeline.main);
         let longest = outages().max_by_key(|outage| length(span(outage)));
-        let main_ns = length(timeline.main);
-        let down_ns: u64 = outages().map(|outage| length(span(outage))).sum();
-        let unexcused = outages().map(|outage| {
-            // Holders stall and vanish on purpose, and a lock recovers from that as from a fault.
-            let follows_fault = outage.is_contention || outage.span.1 >= timeline.first_fault_ns;
-            let allowance_ns = if follows_fault { RECOVERY_ALLOWANCE_NS } else { 0 };
-            timeline.fault_free_ns(span(outage)).saturating_sub(allowance_ns)
+        let unexplained = outages().map(|outage| {
+            timeline.fault_free_ns(span(outage)).saturating_sub(outage.allowance_ns(timeline))
         });
-        let unexcused_ns: u64 = unexcused.sum();
+        let unexplained_ns: u64 = unexplained.sum();
         let fault_free_ns = timeline.fault_free_ns(timeline.main);
-        let is_dominant = |outage: &Outage| {
-            length(span(outage)) > LONG_OUTAGE_NS.max(main_ns / 2)
-                && timeline.fault_free_ns(span(outage)) >= SECOND_NS
-        };
-        let answered = acknowledged + self.contended;
-        let reason = if unexcused_ns > fault_free_ns / 2 {
-            let (down, all) = (seconds(unexcused_ns), seconds(fault_free_ns));
+        let working = (work_begins_ns(timeline), timeline.main.1);
+        let had_time = length(working) > LONG_SERIES_NS.max(length(timeline.main) / 2)
+            && timeline.fault_free_ns(working) >= SECOND_NS;
+        let reason = if unexplained_ns > fault_free_ns / 2 {
+            let (down, all) = (seconds(unexplained_ns), seconds(fault_free_ns));
             format!("no {name} succeeded for {down} of the {all} without faults")
-        } else if answered * 100 < attempts || answered * 10 < attempts && down_ns > main_ns / 2 {
-            format!("only {acknowledged} of {attempts} {name} succeeded")
-        } else if longest.is_some_and(is_dominant) {
-            format!("no {name} succeeded for most of the run")
+        } else if had_time && answers < ACKNOWLEDGED_MIN.min(attempts / 10) {
+            format!("only {answers} of {attempts} {name} succeeded in {}", seconds(length(working)))
         } else {
             return None;
         };
@@ -385,13 +431,25 @@ mod tests {
     #[test]
     fn an_outage_across_many_faults_leaves_the_run_unknown() {
         let why = why(judge(&[6..13, 14..21, 22..29], |ms| ms < 6000, None));
-        assert!(why.contains("most of the run"), "{why}");
+        assert!(why.contains("only 0 of 1200 writes succeeded in 23.980 s"), "{why}");
     }
 
     #[test]
-    fn almost_no_acknowledgements_leave_the_run_unknown() {
-        let why = why(judge(&[1..29, 29..30], |ms| ms < 1000, None));
-        assert!(why.contains("only 50 of 1500 writes"), "{why}");
+    fn almost_no_work_between_the_faults_leaves_the_run_unknown() {
+        let why = why(judge(&[1..14, 16..29], |ms| ms < 1100, None));
+        assert!(why.contains("only 5 of 1450 writes"), "{why}");
+    }
+
+    #[test]
+    fn a_slow_system_passes_if_it_works_between_its_faults() {
+        let is_up = |ms| ms < 1000 || (14_500..15_000).contains(&ms) || ms >= 29_500;
+        assert_eq!(judge(&[1..3, 15..17], is_up, None).verdict, Verdict::Valid);
+    }
+
+    #[test]
+    fn a_system_that_keeps_dropping_out_long_after_a_fault_leaves_the_run_unknown() {
+        let why = why(judge(&[1..2, 2..3], |ms| ms < 7000 || ms == 18_000, None));
+        assert!(why.contains("without faults"), "{why}");
     }
 
     #[test]
@@ -407,7 +465,7 @@ mod tests {
             }
             check("db", &run.history, &[], 0, None).verdict.word()
         };
-        assert_eq!([verdict("held", 500), verdict("overloaded", 500)], ["valid", "unknown"]);
+        assert_eq!([verdict("held", 2000), verdict("overloaded", 2000)], ["valid", "unknown"]);
         assert_eq!([verdict("held", 3000), verdict("held", 30_000)], ["valid", "unknown"]);
     }
 
