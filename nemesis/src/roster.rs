@@ -59,6 +59,9 @@ pub struct Roster {
     /// Whether a random schedule is rearranged so that each value of `--faults` gets a turn. Stored
     /// simulations replay only if theirs is not.
     pub fits_every_value: bool,
+    /// Whether `error-responses` takes turns between before and after delivery, instead of drawing.
+    #[doc(hidden)]
+    pub alternates_error_responses: bool,
     /// The most nodes that may be stopped or paused at once, by faults or by themselves.
     pub max_down: Option<u8>,
     /// The faults that are commands, each with its default target if it has one.

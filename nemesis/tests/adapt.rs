@@ -4,7 +4,7 @@
 
 use crate::support::{Cluster, Lie, Process};
 use nemesis::catalogue;
-use nemesis::engine::{Adaptation, Engine, EngineOptions, Happened, Step};
+use nemesis::engine::{Adaptation, Engine, EngineOptions, Happened, ServiceReport, Step};
 use nemesis::fault::{Fault, Scope, Victims};
 use nemesis::ledger::Ledger;
 use nemesis::plan::{PlanOptions, PlannedFault, plan};
@@ -27,7 +27,16 @@ struct Run {
 }
 
 impl Run {
-    fn new(requested: &str, mut plan: Vec<PlannedFault>, max_down: Option<u8>) -> Self {
+    fn new(requested: &str, plan: Vec<PlannedFault>, max_down: Option<u8>) -> Self {
+        Self::adapted(requested, plan, max_down, Adaptation::default())
+    }
+
+    fn adapted(
+        requested: &str,
+        mut plan: Vec<PlannedFault>,
+        max_down: Option<u8>,
+        mut adaptation: Adaptation,
+    ) -> Self {
         plan.iter_mut().zip(1..).for_each(|(planned, id)| planned.id = id);
         let (cluster, stream) = (Cluster::new(3), Seed(1).stream("engine"));
         let (ledger, options) = (Ledger::in_memory(), EngineOptions::default());
@@ -35,7 +44,6 @@ impl Run {
         let mut roster = Roster::new((0..3).map(NodeLabel::numbered).collect());
         (roster.is_users_system, roster.max_down) = (true, max_down);
         engine.follow(Vec::new(), roster, None);
-        let mut adaptation = Adaptation::default();
         adaptation.offered = catalogue::members("mixed");
         (adaptation.requested, adaptation.main_phase_ms) = (vec![requested.into()], MAIN_PHASE_MS);
         engine.adapt(adaptation);
@@ -137,6 +145,44 @@ fn repetitions_wait_for_the_end_of_an_outage() {
     run.engine.set_outage(false);
     run.until(MAIN_PHASE_MS);
     assert_eq!(run.steps(Step::Installed), [(100, "pause-one"), (5010, "pause-one")]);
+}
+
+/// When the faults begin if one operation succeeds in each poll outside of this outage.
+fn paced_starts_ms(plan: Vec<PlannedFault>, outage_ms: Range<u64>, opening_ms: u64) -> Vec<u64> {
+    let mut adaptation = Adaptation::default();
+    (adaptation.work_between_faults, adaptation.opening_ms) = (Some(20), opening_ms);
+    let mut run = Run::adapted("mixed", plan, None, adaptation);
+    let mut report = ServiceReport::default();
+    while run.now_ms < MAIN_PHASE_MS || run.engine.needs_more_time() {
+        if !outage_ms.contains(&run.now_ms) {
+            (report.served_ms, report.answers) = (run.now_ms, report.answers + 1);
+        }
+        run.engine.report_service(report);
+        run.poll_after(10);
+    }
+    // The polls add a few steps of 10 ms.
+    run.steps(Step::Installed).into_iter().map(|(ms, _)| ms / 100 * 100).collect()
+}
+
+#[test]
+fn the_next_fault_waits_for_work_and_the_plan_keeps_its_gaps() {
+    let plan = || {
+        vec![
+            fault("pause-one", 1000..1500),
+            fault("kill-one", 2000..2500),
+            fault("pause-one", 4000..4500),
+        ]
+    };
+    assert_eq!(paced_starts_ms(plan(), 0..0, 0), [1000, 2000, 4000]);
+    assert_eq!(paced_starts_ms(plan(), 1000..5000, 0), [1000, 5200, 7200]);
+    assert_eq!(paced_starts_ms(plan(), 0..2000, 0), [2600, 3600, 5600], "a late baseline");
+    assert_eq!(paced_starts_ms(plan(), 1000..u64::MAX, 0), [1000, 11_500], "the wait is bounded");
+}
+
+#[test]
+fn the_faults_of_an_opening_run_one_at_a_time() {
+    let plan = vec![fault("kill-one", 1000..3000), fault("pause-one", 2000..2500)];
+    assert_eq!(paced_starts_ms(plan, 0..0, 2500), [1000, 3200]);
 }
 
 #[test]

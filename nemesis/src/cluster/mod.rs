@@ -130,6 +130,8 @@ pub(crate) struct ClusterOf<E: ?Sized> {
     /// A node whose host is lost.
     pub(crate) lost: Option<(NodeId, String)>,
     calls: calls::CallObserver,
+    /// Whether the last `error-responses` that hit a call did so before its delivery.
+    pub(crate) has_rejected_request: bool,
     /// It is measured only for an adaptive plan.
     pub(crate) speed: Option<Speed>,
     healing: Option<undo::Healing>,
@@ -239,6 +241,7 @@ impl<E: Environment> ClusterOf<E> {
             leaders: news::Leaders::default(),
             lost: None,
             calls: calls::CallObserver::default(),
+            has_rejected_request: false,
             speed: None,
             healing: None,
             outbox: reports::Outbox::default(),

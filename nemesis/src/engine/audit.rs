@@ -19,11 +19,13 @@ impl<E: Environment> Engine<E> {
         self.scenarios.iter().any(|progress| !progress.audit.is_empty())
     }
 
-    /// Whether a step waits for [`Self::report_service`].
+    /// Whether a step or the next random fault waits for [`Self::report_service`].
     #[doc(hidden)]
     pub fn awaits_service(&self) -> bool {
         let mut steps = self.scenarios.iter().filter_map(Progress::step);
-        self.is_auditing() || steps.any(|it| matches!(it.kind, StepKind::AwaitRecovery { .. }))
+        self.schedule.as_ref().is_some_and(super::adapt::Schedule::awaits_work)
+            || self.is_auditing()
+            || steps.any(|it| matches!(it.kind, StepKind::AwaitRecovery { .. }))
     }
 
     /// Whether the clients have to stay idle.
@@ -37,6 +39,7 @@ impl<E: Environment> Engine<E> {
         for progress in self.scenarios.iter_mut().chain(self.requests.progress_mut()) {
             progress.service = Some(report);
         }
+        self.schedule.iter_mut().for_each(|schedule| schedule.observe_service(report));
     }
 
     /// The audits for the history. A restart is left out, since its kills are recorded as faults.
@@ -87,7 +90,7 @@ impl Progress {
                     self.since_ms = cluster.now_ms;
                     return Ok(false);
                 }
-                let Some(ServiceReport { served_ms, patience }) = self.service else {
+                let Some(ServiceReport { served_ms, patience, .. }) = self.service else {
                     return Ok(false);
                 };
                 if served_ms > start_ms || Duration::from_millis(end_ms - start_ms) <= patience {

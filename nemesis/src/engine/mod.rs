@@ -57,6 +57,8 @@ use targets_core::seed::Stream;
 pub struct ServiceReport {
     /// Reads and writes have succeeded that began at this time of the main phase or later.
     pub served_ms: u64,
+    /// How many operations were served so far.
+    pub answers: u64,
     /// How long an audit waits for that.
     pub patience: Duration,
 }

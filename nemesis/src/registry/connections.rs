@@ -98,8 +98,22 @@ pub(crate) struct Connections {
     pub(crate) fault: ConnectionFault,
 }
 
+impl Connections {
+    fn takes_turns(&self, cluster: &Cluster) -> bool {
+        cluster.roster.alternates_error_responses
+            && self.fault.effect.is_error_response()
+            && matches!(self.fault.replies, Replies::EachKind(_))
+    }
+}
+
 impl ActiveFault for Connections {
     fn apply(&mut self, cluster: &mut Cluster, id: u32, seen: Value) -> Result<(), Skip> {
+        if self.takes_turns(cluster) {
+            self.fault.effect = match cluster.has_rejected_request {
+                true => ConnectionEffect::ReplaceReply,
+                false => ConnectionEffect::RejectRequest,
+            };
+        }
         self.fault.links = self.route.open(cluster, id, false, seen)?;
         let kills_caller = self.fault.effect == ConnectionEffect::KillCaller;
         cluster[id].turn = kills_caller.then_some(Turn::Regular);
@@ -123,6 +137,11 @@ impl ActiveFault for Connections {
     }
 
     fn undo(&mut self, cluster: &mut Cluster, id: u32) -> Result<Option<Observation>, Skip> {
+        // A turn is used up only by a fault that has hit a call.
+        let has_hit = cluster.environment.interception_state(id).first_caller.is_some();
+        if self.takes_turns(cluster) && has_hit {
+            cluster.has_rejected_request = self.fault.effect == ConnectionEffect::RejectRequest;
+        }
         let reads_http = self.fault.effect.is_error_response();
         let hint = if reads_http { "; it cannot read encrypted traffic" } else { "" };
         Ok(Some(end_interception(cluster, id, hint)))

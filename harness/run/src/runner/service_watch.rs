@@ -1,4 +1,4 @@
-//! Tells the steps of a scenario when the clients were last served. Pure.
+//! Tells the engine when the clients were last served. Pure.
 
 use checkers::recovery::Expectation;
 use checkers_core::history::{EventType, History, Process};
@@ -22,13 +22,21 @@ pub(super) struct ServiceWatch {
     invoked_ns: BTreeMap<Process, u64>,
     /// When the latest successful write and read began. A workload may have only one kind.
     served_ns: [Option<u64>; 2],
+    answers: u64,
 }
 
 impl ServiceWatch {
     pub(super) fn new(case: &TestCase) -> Self {
         let expected = crate::verdict::recovery::expectation_of_service(case);
         let patience = expected.deadline + case.spec.op_timeout + GRACE;
-        Self { expected, patience, cursor: 0, invoked_ns: BTreeMap::new(), served_ns: [None; 2] }
+        Self {
+            expected,
+            patience,
+            cursor: 0,
+            invoked_ns: BTreeMap::new(),
+            served_ns: [None; 2],
+            answers: 0,
+        }
     }
 
     /// `main_ns` is when the main phase began.
@@ -39,12 +47,17 @@ impl ServiceWatch {
                 self.invoked_ns.insert(event.process, event.time_ns - main_ns);
                 served_ns.get_or_insert(0);
             } else {
+                self.answers += u64::from(self.expected.is_answer(event));
                 let invoked_ns = self.invoked_ns.remove(&event.process);
                 *served_ns = invoked_ns.filter(|_| self.expected.is_answer(event)).max(*served_ns);
             }
         }
         self.cursor = history.len();
         let served_ns = self.served_ns.into_iter().flatten().min().unwrap_or(0);
-        ServiceReport { served_ms: served_ns / 1_000_000, patience: self.patience }
+        ServiceReport {
+            served_ms: served_ns / 1_000_000,
+            answers: self.answers,
+            patience: self.patience,
+        }
     }
 }

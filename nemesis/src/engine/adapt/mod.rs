@@ -8,18 +8,21 @@
 //! faults have priority, are never dropped, and are tried again.
 
 mod pace;
+mod rest;
 mod target;
 
 use super::timetable::{begin_planned, is_replaceable};
-use super::{Engine, Happened, Step};
+use super::{Engine, Happened, ServiceReport, Step};
 use crate::catalogue::{self, Class, Entry};
 use crate::cluster::{Cluster, Skip, Speed, Stage};
 use crate::plan::PlannedFault;
+use rest::Rest;
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 use target::Obstacle;
 use targets_core::environment::Environment;
-use targets_core::links::Endpoint;
+use targets_core::links::{Endpoint, NodeId};
+use targets_core::persistence::DiskRequest;
 use targets_core::vec_map::VecMap;
 
 /// After so many attempts without effect, a kind loses its priority.
@@ -40,6 +43,15 @@ pub struct Adaptation {
     pub main_phase_ms: u64,
     /// Whether the user has set the interval or the length of faults.
     pub has_fixed_rhythm: bool,
+    /// How many operations have to succeed before the first fault, and after the end of each.
+    #[doc(hidden)]
+    pub work_between_faults: Option<u64>,
+    /// The faults that are planned to begin before this time run one at a time, in their order.
+    #[doc(hidden)]
+    pub opening_ms: u64,
+    /// Whether the disks are synced when the main phase begins.
+    #[doc(hidden)]
+    pub syncs_at_start: bool,
 }
 
 /// A random fault that has not begun.
@@ -51,6 +63,7 @@ struct Queued {
     pause_ms: u64,
     /// Whether it repeats a fault that had no effect, whose id it has.
     is_retry: bool,
+    is_opening: bool,
     /// What keeps it from beginning, and since when.
     obstacle: Option<(Obstacle, u64)>,
 }
@@ -85,6 +98,9 @@ pub(super) struct Schedule {
     idle_links: BTreeSet<(Endpoint, Endpoint)>,
     has_seen_leader: bool,
     is_in_outage: bool,
+    rest: Rest,
+    /// By how much the remaining plan has moved, because its next fault had to wait.
+    delay_ms: u64,
     /// For how long hosts have been booting.
     boot_ms: u64,
 }
@@ -120,7 +136,8 @@ impl Schedule {
         *self.misses.entry(kind).or_default() += 1;
         let comes_again = self.queue.iter().any(|it| self.kind(it.entry) == kind);
         if self.is_outstanding(entry) && !comes_again && is_replaceable(entry) {
-            let (start_ms, length_ms) = (now_ms + RETRY_AFTER_MS, fault.length_ms());
+            let start_ms = (now_ms + RETRY_AFTER_MS).saturating_sub(self.delay_ms);
+            let length_ms = fault.length_ms();
             (fault.planned.start_ms, fault.planned.stop_ms) = (start_ms, start_ms + length_ms);
             self.queue.insert(0, Queued { is_retry: true, obstacle: None, ..fault });
         }
@@ -132,7 +149,8 @@ impl<E: Environment> Engine<E> {
     /// moved, retargeted or replaced. For real time only, with a poll every few milliseconds: the
     /// gaps between polls are taken as the time that the environment needs.
     pub fn adapt(&mut self, settings: Adaptation) {
-        let mut schedule = Schedule { settings, ..Schedule::default() };
+        let rest = Rest::new(settings.work_between_faults, settings.main_phase_ms);
+        let mut schedule = Schedule { settings, rest, ..Schedule::default() };
         let mut stops_ms = BTreeMap::new();
         self.timetable.waiting.retain(|planned| {
             let Some(entry) = catalogue::fault(&planned.fault) else { return true };
@@ -142,6 +160,7 @@ impl<E: Environment> Engine<E> {
                 entry,
                 pause_ms: previous_ms.map_or(0, |ms| planned.start_ms.saturating_sub(ms)),
                 is_retry: false,
+                is_opening: planned.start_ms < schedule.settings.opening_ms,
                 obstacle: None,
             });
             false
@@ -161,6 +180,9 @@ impl<E: Environment> Engine<E> {
     /// should go on.
     pub fn needs_more_time(&self) -> bool {
         let Some(schedule) = &self.schedule else { return false };
+        if schedule.rest.is_hopeless(self.cluster.now_ms, schedule.settings.main_phase_ms) {
+            return false;
+        }
         let is_unfinished = |(id, attempt): (&u32, &Attempt)| {
             let holds = self.cluster().find(*id).is_some_and(|it| it.stage == Stage::Holding);
             attempt.is_first && (holds || !schedule.effective.contains_key(id))
@@ -179,9 +201,29 @@ impl<E: Environment> Engine<E> {
 
 impl Schedule {
     pub(super) fn begin_poll(&mut self, cluster: &mut Cluster, now_ms: u64) {
+        if std::mem::take(&mut self.settings.syncs_at_start) {
+            for node in (0..cluster.environment.nodes()).map(NodeId) {
+                // The same request has succeeded when the nodes were started.
+                let _ = cluster.environment.ask_disks(node, DiskRequest::Sync);
+            }
+        }
         let gap_ms = now_ms.saturating_sub(cluster.now_ms);
         cluster.speed.iter_mut().for_each(|speed| speed.begin_poll(gap_ms));
         self.boot_ms += if cluster.is_any_booting() { gap_ms } else { 0 };
+        self.rest.expire(now_ms);
+        // Otherwise the faults that have become due meanwhile would all begin at once.
+        let is_due = |it: &Queued| it.planned.start_ms + self.delay_ms < now_ms;
+        if self.is_holding_back() && self.queue.iter().any(is_due) {
+            self.delay_ms += gap_ms;
+        }
+    }
+
+    pub(super) fn awaits_work(&self) -> bool {
+        self.has_queued_faults() && self.rest.needs_reports()
+    }
+
+    pub(super) fn observe_service(&mut self, report: ServiceReport) {
+        self.rest.observe(report);
     }
 
     /// Begins at most one fault: the environment may block, which makes this poll's time stale.
@@ -251,6 +293,9 @@ impl Schedule {
         self.has_seen_leader |= cluster.leaders.current.is_some();
         for happened in &cluster.outbox.happened {
             let Happened::Fault { id, step, seen, .. } = happened else { continue };
+            if *step == Step::Healed && self.attempts.contains_key(id) {
+                self.rest.begin(cluster.now_ms);
+            }
             let Some(Attempt { fault, .. }) = self.attempts.get(id) else { continue };
             match step {
                 Step::Asked => {}

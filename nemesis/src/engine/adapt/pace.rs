@@ -26,6 +26,13 @@ impl Schedule {
                 || self.is_outstanding(it.entry)
         });
         self.queue = queue;
+        if self.is_holding_back() {
+            return Vec::new();
+        }
+        if let Some(position) = self.queue.iter().position(|it| it.is_opening) {
+            let is_due = cluster.now_ms >= self.earliest_ms(cluster, &self.queue[position]);
+            return Vec::from_iter(is_due.then_some(position));
+        }
         let (queue, mut classes) = (&self.queue, BTreeSet::new());
         let mut due: Vec<usize> = (0..queue.len())
             .filter(|at| classes.insert(queue[*at].entry.class))
@@ -36,6 +43,11 @@ impl Schedule {
             (!self.is_outstanding(entry), self.misses.get(self.kind(entry)))
         });
         due
+    }
+
+    /// Whether no fault may begin, whatever its class.
+    pub(super) fn is_holding_back(&self) -> bool {
+        self.rest.is_waiting() || self.attempts.values().any(|it| it.fault.is_opening)
     }
 
     fn may_begin(&self, cluster: &Cluster, fault: &Queued) -> bool {
@@ -81,6 +93,9 @@ impl Schedule {
             && !settings.has_fixed_rhythm
             && restart_ms > SLOW_RESTART_MS.max(settings.main_phase_ms);
         let deferred_ms = if is_deferred { settings.main_phase_ms * 2 / 3 } else { 0 };
-        fault.planned.start_ms.max(rested_ms).max(deferred_ms)
+        // A kind that has not had its turn begins after the main phase at the latest.
+        let planned_ms = fault.planned.start_ms;
+        let moved_ms = (planned_ms + self.delay_ms).min(planned_ms.max(settings.main_phase_ms));
+        moved_ms.max(rested_ms).max(deferred_ms)
     }
 }
