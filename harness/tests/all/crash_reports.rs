@@ -4,7 +4,9 @@
 
 use crate::real_servers::Descriptions;
 use crate::support::machine::require_python;
-use checkers_core::crashes::FailureKind::{self, Assertion, InRequest, Sanitizer, Uncaught};
+use checkers_core::crashes::FailureKind::{
+    self, Assertion, InRequest, MemoryFault, Sanitizer, Uncaught,
+};
 use harness_run::verdict::crash_reports::ReportReader;
 use std::process::Command;
 use test_support::prerequisite::{Prerequisite, require_command};
@@ -50,7 +52,7 @@ fn c_and_its_sanitizers() {
         "./a.out",
         &[
             ("twice", Some(Assertion), "double free", ""),
-            ("null; true", Some(Assertion), "Segmentation fault", ""),
+            ("null; true", Some(MemoryFault), "Segmentation fault", ""),
         ],
     );
     expect(&build("thread"), "./a.out", &[("race", Some(Sanitizer), "data race", "bump_term")]);

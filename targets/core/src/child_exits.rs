@@ -3,7 +3,7 @@
 use crate::links::NodeId;
 use checkers_core::history::model::Exit;
 use serde::{Deserialize, Serialize};
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::os::unix::process::ExitStatusExt;
 use std::process::ExitStatus;
 
@@ -19,6 +19,52 @@ pub struct ChildExit {
     pub exit: Exit,
     /// By the clock that stamps the node's log.
     pub unix_us: i64,
+    /// See [`PermanentChildren`].
+    #[serde(default)]
+    pub is_permanent: bool,
+}
+
+impl ChildExit {
+    /// When it ended, given the time of the run and the date at one later moment.
+    pub fn time_in_run_ns(&self, now_ns: u64, now_unix_us: i64) -> u64 {
+        let age_us = u64::try_from(now_unix_us.saturating_sub(self.unix_us)).unwrap_or(0);
+        now_ns.saturating_sub(age_us.saturating_mul(1000))
+    }
+}
+
+/// A hash of the command line with which a child has executed a program.
+pub type CommandHash = u64;
+
+/// Tells a node's permanent children, such as a server under a loop in its start script, from
+/// helpers, whose error codes are ordinary results. A command is permanent if it was running when
+/// the node first became ready, and has never exited with code 0.
+#[derive(Debug, Default)]
+pub struct PermanentChildren {
+    commands: BTreeSet<CommandHash>,
+    has_served: bool,
+}
+
+impl PermanentChildren {
+    /// A child is running this command.
+    pub fn add_running(&mut self, command: CommandHash) {
+        if !self.has_served {
+            self.commands.insert(command);
+        }
+    }
+
+    /// The node has become ready.
+    pub fn node_serves(&mut self) {
+        self.has_served = true;
+    }
+
+    /// Returns whether the child that has ended was a permanent one.
+    pub fn add_exit(&mut self, command: Option<CommandHash>, exit: Exit) -> bool {
+        let Some(command) = command else { return false };
+        if !self.has_served || exit == Exit::Code(0) {
+            self.commands.remove(&command);
+        }
+        self.commands.contains(&command)
+    }
 }
 
 /// Decodes a status of wait(2). A code stays a code, since the children of a shell are seen too.
@@ -29,7 +75,11 @@ pub fn decode_wait_status(status: i32) -> Exit {
 
 /// The first and the last exits of each node's children, except the successful ones.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct ChildExits(BTreeMap<(NodeId, bool), VecDeque<ChildExit>>);
+pub struct ChildExits {
+    by_node: BTreeMap<(NodeId, bool), VecDeque<ChildExit>>,
+    /// The error codes of permanent children, which a run takes while it goes on.
+    permanent_errors: VecDeque<(NodeId, ChildExit)>,
+}
 
 impl ChildExits {
     /// Crashes are kept apart, so that ordinary failures cannot crowd them out.
@@ -37,15 +87,45 @@ impl ChildExits {
         if child.exit == Exit::Code(0) {
             return;
         }
-        let exits = self.0.entry((node, child.exit.is_program_error())).or_default();
+        if child.is_permanent && matches!(child.exit, Exit::Code(_)) {
+            if self.permanent_errors.len() == EXITS_MAX {
+                self.permanent_errors.remove(EXITS_MAX / 2);
+            }
+            self.permanent_errors.push_back((node, child.clone()));
+        }
+        let exits = self.by_node.entry((node, child.exit.is_program_error())).or_default();
         if exits.len() == EXITS_MAX {
             exits.remove(EXITS_MAX / 2);
         }
         exits.push_back(child);
     }
 
+    /// The error exits of permanent children since the last call.
+    pub fn take_permanent_errors(&mut self) -> Vec<(NodeId, ChildExit)> {
+        std::mem::take(&mut self.permanent_errors).into()
+    }
+
     /// Each exit with its node.
     pub fn iter(&self) -> impl Iterator<Item = (NodeId, &ChildExit)> {
-        self.0.iter().flat_map(|((node, _), exits)| exits.iter().map(|exit| (*node, exit)))
+        self.by_node.iter().flat_map(|((node, _), exits)| exits.iter().map(|exit| (*node, exit)))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{Exit, PermanentChildren};
+
+    #[test]
+    fn only_a_command_that_ran_from_the_start_and_never_succeeded_is_permanent() {
+        let [server, setup, poller, later] = [1, 2, 3, 4];
+        let mut children = PermanentChildren::default();
+        [server, setup, poller].into_iter().for_each(|it| children.add_running(it));
+        assert!(!children.add_exit(Some(setup), Exit::Code(1)));
+        children.node_serves();
+        children.add_running(later);
+        assert!(!children.add_exit(Some(poller), Exit::Code(0)));
+        let failures = [Some(server), Some(setup), Some(poller), Some(later), None];
+        let are_permanent = failures.map(|command| children.add_exit(command, Exit::Code(1)));
+        assert_eq!(are_permanent, [true, false, false, false, false]);
     }
 }

@@ -34,6 +34,12 @@ pub struct ProgramOutput {
 }
 
 impl ProgramOutput {
+    /// The date that the logs show at this time of the world.
+    #[doc(hidden)]
+    pub fn unix_us(world_ns: u64) -> i64 {
+        (Self::EPOCH_SECONDS * 1_000_000 + world_ns / 1000).cast_signed()
+    }
+
     /// The Unix time at which every world begins: 2030-01-01.
     pub const EPOCH_SECONDS: u64 = 1_893_456_000;
 

@@ -133,6 +133,18 @@ pub trait SimulatedServers {
     /// Replaces the clients, which have to be idle, by new ones without a session.
     fn replace_clients(&mut self) {}
 
+    /// The same for the clients from this one on.
+    #[doc(hidden)]
+    fn replace_clients_from(&mut self, _first: u32) {
+        self.replace_clients();
+    }
+
+    /// See [`crate::child_exits::ChildExits::take_permanent_errors`].
+    #[doc(hidden)]
+    fn take_permanent_errors(&mut self) -> Vec<(NodeId, crate::child_exits::ChildExit)> {
+        Vec::new()
+    }
+
     /// The log of a node so far.
     fn log(&self, node: NodeId) -> &str;
 }

@@ -15,11 +15,14 @@ use nix::poll::{PollFd, PollFlags, poll};
 use nix::sys::resource::{Resource, getrlimit};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File};
+use std::hash::{DefaultHasher, Hash, Hasher};
 use std::io;
 use std::os::fd::{AsFd, OwnedFd};
 use std::os::unix::fs::FileExt;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
-use targets_core::child_exits::{ChildExit, ChildExits, decode_wait_status};
+use targets_core::child_exits::{
+    ChildExit, ChildExits, CommandHash, PermanentChildren, decode_wait_status,
+};
 use targets_core::links::NodeId;
 
 /// Without process events, the status of a process that lives for less than this may be lost.
@@ -57,6 +60,7 @@ struct State {
     /// Start scripts run many brief commands, whose results the script itself acts on.
     serving: BTreeSet<NodeId>,
     exits: ChildExits,
+    permanent: BTreeMap<NodeId, PermanentChildren>,
 }
 
 #[derive(Debug)]
@@ -66,6 +70,7 @@ struct Watched {
     descriptor: Option<Arc<OwnedFd>>,
     is_child: bool,
     program: String,
+    command: Option<CommandHash>,
     /// Since it was found, or since it ended.
     scans: u64,
     end_unix_us: Option<i64>,
@@ -88,6 +93,7 @@ impl ChildWatch {
             scanned: [0; 2],
             serving: BTreeSet::new(),
             exits: ChildExits::default(),
+            permanent: BTreeMap::new(),
         };
         state.scanned = [state.last_id().ok_or(io::ErrorKind::InvalidData)?; 2];
         let state = Arc::new(Mutex::new(state));
@@ -121,7 +127,14 @@ impl ChildWatch {
 
     /// From now on, a child that ends before any scan has found it counts as a lost status.
     pub fn node_serves(&self, node: NodeId) {
-        self.lock().serving.insert(node);
+        let State { serving, processes, permanent, .. } = &mut *self.lock();
+        serving.insert(node);
+        let permanent = permanent.entry(node).or_default();
+        for (id, process) in processes.iter_mut().filter(|(_, it)| it.node == node && it.is_child) {
+            process.command = command_hash(*id).or(process.command);
+            process.command.into_iter().for_each(|command| permanent.add_running(command));
+        }
+        permanent.node_serves();
     }
 
     /// To be called before a node is killed, which ends its processes in no particular way.
@@ -139,6 +152,11 @@ impl ChildWatch {
         std::mem::take(&mut self.lock().exits)
     }
 
+    /// See [`ChildExits::take_permanent_errors`].
+    pub fn take_permanent_errors(&self) -> Vec<(NodeId, ChildExit)> {
+        self.lock().exits.take_permanent_errors()
+    }
+
     fn observe_once(&self) {
         let living = self.lock().living_processes();
         let mut polled =
@@ -152,9 +170,11 @@ impl ChildWatch {
             }
         }
         state.receive_events();
-        let State { processes, exits, events, .. } = &mut *state;
+        let State { processes, exits, events, permanent, .. } = &mut *state;
         processes.retain(|id, process| match process.update(*id, events.is_some()) {
-            Some(exit) if process.is_child => {
+            Some(mut exit) if process.is_child => {
+                let permanent = permanent.entry(process.node).or_default();
+                exit.is_permanent = permanent.add_exit(process.command, exit.exit);
                 exits.add(process.node, exit);
                 false
             }
@@ -188,6 +208,7 @@ impl State {
                     let by_origin = || format!("started by {}", it.program);
                     (it.program, it.status) =
                         (program_name(process).unwrap_or_else(by_origin), None);
+                    it.command = command_hash(process);
                 }
                 ProcessEvent::Exit { process, status } => {
                     self.processes.entry(process).and_modify(|it| it.status = Some(status));
@@ -203,7 +224,7 @@ impl State {
         let unix_us = jiff::Timestamp::now().as_microsecond();
         for node in BTreeSet::from_iter(self.processes.values().map(|process| process.node)) {
             let program = "any that ended while process events were dropped".to_owned();
-            self.exits.add(node, ChildExit { program, exit: Exit::Unknown, unix_us });
+            self.exits.add(node, lost_exit(program, unix_us));
         }
     }
 
@@ -216,7 +237,7 @@ impl State {
                 let parent = program_name(*id).unwrap_or_else(|| process.program.clone());
                 let program = format!("started by {parent}");
                 let unix_us = jiff::Timestamp::now().as_microsecond();
-                self.exits.add(process.node, ChildExit { program, exit: Exit::Unknown, unix_us });
+                self.exits.add(process.node, lost_exit(program, unix_us));
             }
         }
     }
@@ -268,6 +289,7 @@ impl Watched {
             descriptor: None,
             is_child,
             program,
+            command: None,
             scans: 0,
             end_unix_us: None,
             status: None,
@@ -307,6 +329,12 @@ impl Watched {
             {
                 self.program = program;
             }
+            // Servers such as Redis and nginx rewrite their command line once they have started.
+            if self.is_child
+                && (self.scans.is_power_of_two() || self.scans.is_multiple_of(SCANS_OF_NEW_PROCESS))
+            {
+                self.command = command_hash(id).or(self.command);
+            }
             if is_due
                 && self.descriptor.is_none()
                 && ProcessStat::of(id).is_none_or(|it| it.is_dead())
@@ -324,8 +352,22 @@ impl Watched {
             return None;
         }
         let exit = self.status.map_or(Exit::Unknown, decode_wait_status);
-        Some(ChildExit { program: std::mem::take(&mut self.program), exit, unix_us })
+        Some(ChildExit { exit, ..lost_exit(std::mem::take(&mut self.program), unix_us) })
     }
+}
+
+fn lost_exit(program: String, unix_us: i64) -> ChildExit {
+    ChildExit { program, exit: Exit::Unknown, unix_us, is_permanent: false }
+}
+
+/// Nothing for a process that has only forked, such as the handler of a connection: it has the
+/// command line of its parent.
+pub fn command_hash(id: i32) -> Option<CommandHash> {
+    ProcessStat::of(id).filter(|stat| stat.has_executed)?;
+    let line = fs::read(format!("/proc/{id}/cmdline")).ok().filter(|line| !line.is_empty())?;
+    let mut hasher = DefaultHasher::new();
+    line.hash(&mut hasher);
+    Some(hasher.finish())
 }
 
 /// The file name of the executable of the process with this id in `/proc`.

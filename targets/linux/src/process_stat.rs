@@ -2,6 +2,9 @@
 
 use std::path::Path;
 
+/// The flag of a process that has forked and not executed, from the kernel's `sched.h`.
+const PF_FORKNOEXEC: u64 = 0x40;
+
 /// The state of a process or a thread. Its ids are those of the namespace of `/proc`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ProcessStat {
@@ -13,6 +16,8 @@ pub struct ProcessStat {
     pub parent: i32,
     /// The id of its session's leader.
     pub session: i32,
+    /// Whether it has executed a program since it was forked.
+    pub has_executed: bool,
     /// Its user and system time, in clock ticks.
     pub cpu_ticks: u64,
     /// The same for the children that it has waited for.
@@ -53,6 +58,7 @@ impl ProcessStat {
             state: fields.first()?.chars().next()?,
             parent: signed(4)?,
             session: signed(6)?,
+            has_executed: ticks(9)? & PF_FORKNOEXEC == 0,
             cpu_ticks: ticks(14)?.checked_add(ticks(15)?)?,
             children_cpu_ticks: ticks(16)?.checked_add(ticks(17)?)?,
             children_page_faults: ticks(11)?,

@@ -204,7 +204,10 @@ impl Cluster {
                         (number as usize, client)
                     });
                 }
-                Order::ReplaceClients => idle = new_clients()?,
+                Order::ReplaceClients { first } => {
+                    idle.truncate(first as usize);
+                    idle.extend(new_clients()?.into_iter().skip(first as usize));
+                }
                 Order::AwaitReady { node, start } => {
                     self.starts[usize::from(node.0)].store(start.unwrap_or(0), Relaxed);
                     if let Some(start) = start {

@@ -33,18 +33,36 @@ const LOG_CHARS_MAX: usize = 2000;
 pub struct DiskFault {
     id: u32,
     node: String,
-    is_lasting: bool,
+    effect: DiskEffect,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum DiskEffect {
+    /// It explains a slow start, but no exit.
+    Delay,
+    Errors,
+    Damage,
 }
 
 impl DiskFault {
-    /// The fault with this id, which ends when it is healed: errors, a full or slow disk.
+    /// The fault with this id, which ends when it is healed: errors, or a full disk.
     pub fn transient(id: u32, node: String) -> Self {
-        Self { id, node, is_lasting: false }
+        Self { id, node, effect: DiskEffect::Errors }
+    }
+
+    /// The fault with this id, which only slows the disk down.
+    #[doc(hidden)]
+    pub fn delay(id: u32, node: String) -> Self {
+        Self { id, node, effect: DiskEffect::Delay }
+    }
+
+    fn is_lasting(&self) -> bool {
+        self.effect == DiskEffect::Damage
     }
 
     /// The fault with this id, which destroys data: the node may never start again.
     pub fn lasting(id: u32, node: String) -> Self {
-        Self { id, node, is_lasting: true }
+        Self { id, node, effect: DiskEffect::Damage }
     }
 
     /// Nothing unless it was injected on this node.
@@ -66,6 +84,14 @@ pub struct LoggedPanic {
 
 impl Record for LoggedPanic {
     const NAME: &str = "panic";
+}
+
+/// The user has declared that a node exits on purpose when it finds the clocks too far apart.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct StopsOnSkew {}
+
+impl Record for StopsOnSkew {
+    const NAME: &str = "stops-on-skew";
 }
 
 #[derive(Default)]
@@ -162,7 +188,7 @@ fn findings(
             // A node is restarted on a healed disk, so the fault that failed is no excuse.
             let excuses = |disk: &DiskFault| {
                 disk.span_on(node, model).is_some_and(|span| {
-                    disk.is_lasting
+                    disk.is_lasting()
                         || disk.id != id
                             && span.ended.is_none_or(|at| undo.at.time_ns <= at.time_ns)
                 })
@@ -185,10 +211,11 @@ fn findings(
 }
 
 impl Finding {
-    fn of(Incident { index, time_ns, node, exit, log, .. }: &Incident<'_>) -> Self {
+    fn of(Incident { index, time_ns, node, exit, log, is_child_exit, .. }: &Incident<'_>) -> Self {
         let when = time_ns.map(|ns| format!(" at {}", seconds(ns))).unwrap_or_default();
         let what = match exit {
             Some(exit) => format!("died{when}: {}", quoted(&exit.describe(), LINE_CHARS_MAX)),
+            None if *is_child_exit => format!("is in a crash loop{when}"),
             None => format!("reported a failure{when}"),
         };
         let lines = Vec::from_iter(log.iter().map(|line| quoted(line, LINE_CHARS_MAX)));
@@ -291,6 +318,50 @@ mod tests {
             (15_000, "n1", &lasting, "invalid"),
         ] {
             assert_eq!(verdict(ms, node, "exit code 1", faults).word(), expected, "{ms} {node}");
+        }
+    }
+
+    #[test]
+    fn a_delay_excuses_no_exit_and_an_io_error_only_a_deliberate_one() {
+        let [delay, errors, damage] = [DiskFault::delay, DiskFault::transient, DiskFault::lasting]
+            .map(|fault| [fault(1, "n2".to_owned())]);
+        for (how, expected) in [
+            ("exit code 1", ["invalid", "valid", "valid"]),
+            ("signal 6", ["invalid", "valid", "valid"]),
+            ("signal 7", ["invalid", "valid", "valid"]),
+            ("signal 11", ["invalid", "invalid", "valid"]),
+        ] {
+            let verdicts =
+                [&delay, &errors, &damage].map(|it| verdict(15_000, "n2", how, it).word());
+            assert_eq!(verdicts, expected, "{how}");
+        }
+    }
+
+    #[test]
+    fn a_child_that_keeps_failing_after_the_faults_is_watched_until_it_is_a_crash_loop() {
+        use crate::service::Record;
+        let mut run = Builder::default();
+        run.fault(1, FaultStep::Asked);
+        run.fault(1, FaultStep::Healed);
+        for (second, watched_until_s, expected) in [
+            (2, 7, "valid"),
+            (10, 22, "valid"),
+            (18, 30, "valid"),
+            (26, 38, "valid"),
+            (34, 0, "invalid"),
+        ] {
+            let time_ns = second * 1_000_000_000 - 1;
+            let failure = LoggedPanic {
+                node: "n1".to_owned(),
+                time_ns: Some(time_ns),
+                lines: vec!["the child process db exited with code 1".to_owned()],
+                kind: Some(super::FailureKind::ChildFailed),
+            };
+            let event = failure.to_event(time_ns, &mut run.history.symbols);
+            run.history.push(event);
+            let until_s = super::watched_until_ns(&run.history).div_ceil(1_000_000_000);
+            let verdict = check("db", &run.history, &[]).verdict.word();
+            assert_eq!((until_s, verdict), (watched_until_s, expected), "{second}");
         }
     }
 

@@ -17,16 +17,20 @@ pub(super) const PROBE_GRACE_S: u64 = 15;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum FailureKind {
+    /// A child process that was a permanent part of its node has exited with an error code.
+    ChildFailed,
     /// An exception that ended one request, and that the server's library has caught.
     InRequest,
     /// A panic or an exception that ended a thread, a task or a process.
     Uncaught,
     /// SIGABRT has ended a child process, which has not said why.
     ChildAborted,
-    /// Another signal of [`Exit::is_program_error`] has.
+    /// A signal of [`Exit::is_accident`] has.
     ChildCrashed,
     /// Of the program, or of its runtime.
     Assertion,
+    /// A runtime has caught a segmentation fault, and has ended the process itself.
+    MemoryFault,
     Sanitizer,
 }
 
@@ -46,13 +50,17 @@ pub(super) struct Facts {
     pub(super) logged: Option<FailureKind>,
     pub(super) is_unreachable: bool,
     pub(super) is_tracer_suspected: bool,
-    pub(super) has_faulty_disk: bool,
+    pub(super) has_damaged_data: bool,
+    pub(super) has_io_errors: bool,
+    pub(super) may_stop_for_skew: bool,
+    pub(super) reports_hang_up: bool,
     pub(super) is_outside_cluster: bool,
     pub(super) has_failed_probe_near_fault: bool,
     pub(super) is_supervised: bool,
     pub(super) follows_any_fault: bool,
     pub(super) is_hindered_by_fault: bool,
-    /// Its node's error exits, including this one, since the grace period of all faults ended.
+    /// The error exits of its process, including this one, since the grace period of all faults
+    /// ended.
     pub(super) errors_since_heal: usize,
 }
 
@@ -81,8 +89,21 @@ pub const RULES: &[Rule] = &[
         ruling: Ruling::Doubt(Reason::EnvironmentLimit),
     },
     Rule {
-        condition: "the node's data was damaged, or its disk has a fault or had one up to 5 s ago",
-        applies: |it| it.has_faulty_disk,
+        condition: "the node's data was damaged",
+        applies: |it| it.has_damaged_data,
+        ruling: Ruling::Note(Reason::NodeDied),
+    },
+    Rule {
+        condition: "a process dies of SIGSEGV, SIGFPE or SIGILL, or its runtime reports that",
+        applies: |it| {
+            matches!(it.logged, Some(FailureKind::ChildCrashed | FailureKind::MemoryFault))
+                || it.exit.is_some_and(Exit::is_accident)
+        },
+        ruling: Ruling::Violation,
+    },
+    Rule {
+        condition: "the node's disk returns errors, or did up to 5 s ago",
+        applies: |it| it.has_io_errors,
         ruling: Ruling::Note(Reason::NodeDied),
     },
     Rule {
@@ -97,8 +118,7 @@ pub const RULES: &[Rule] = &[
         ruling: Ruling::Warning,
     },
     Rule {
-        condition: "an assertion fails, or a process dies of SIGSEGV, SIGABRT, SIGBUS, SIGFPE or \
-                    SIGILL",
+        condition: "an assertion fails, or a process dies of SIGABRT or SIGBUS",
         applies: |it| {
             it.logged > Some(FailureKind::Uncaught) || it.exit.is_some_and(Exit::is_program_error)
         },
@@ -115,6 +135,27 @@ pub const RULES: &[Rule] = &[
                     2 or 101",
         applies: |it| it.is_outside_cluster && !matches!(it.exit, Some(Exit::Code(2 | 101))),
         ruling: Ruling::Note(Reason::NodeDied),
+    },
+    Rule {
+        condition: "with `stops-on-skew`, it exits during or up to 10 s after a clock fault",
+        applies: |it| it.may_stop_for_skew && matches!(it.exit, Some(Exit::Code(_))),
+        ruling: Ruling::Note(Reason::NodeDied),
+    },
+    Rule {
+        condition: "an exception only reports that the other end has closed a connection",
+        applies: |it| it.reports_hang_up,
+        ruling: Ruling::Note(Reason::UncaughtException),
+    },
+    Rule {
+        condition: "a process exits with an error for the third time since all faults have been \
+                    healed for 10 s",
+        applies: |it| it.errors_since_heal >= 3,
+        ruling: Ruling::Violation,
+    },
+    Rule {
+        condition: "a child process exits with an error",
+        applies: |it| it.logged == Some(FailureKind::ChildFailed),
+        ruling: Ruling::Note(Reason::SupervisorRestart),
     },
     Rule {
         condition: "an exception ends only the handler of one request",
@@ -139,11 +180,6 @@ pub const RULES: &[Rule] = &[
     Rule {
         condition: "it exits before any fault",
         applies: |it| it.exit.is_some() && !it.follows_any_fault,
-        ruling: Ruling::Violation,
-    },
-    Rule {
-        condition: "it exits for the third time since all faults have been healed for 10 s",
-        applies: |it| it.errors_since_heal >= 3,
         ruling: Ruling::Violation,
     },
     Rule {

@@ -107,7 +107,7 @@ impl LogSearch {
 
 impl NodeOutput {
     /// Adds what the exit of one of the node's child processes shows.
-    pub(crate) fn add_child_exit(&mut self, ChildExit { program, exit, unix_us }: &ChildExit) {
+    pub(crate) fn add_child_exit(&mut self, ChildExit { program, exit, unix_us, .. }: &ChildExit) {
         let is_near =
             |us: Option<i64>| us.is_none_or(|us| us.abs_diff(*unix_us) <= CHILD_EXIT_WITHIN_US);
         match *exit {
@@ -121,11 +121,12 @@ impl NodeOutput {
                     return;
                 }
                 let mut report = CrashReport::default();
-                report.kind = Some(if signal == nix::libc::SIGABRT {
-                    FailureKind::ChildAborted
-                } else {
-                    FailureKind::ChildCrashed
+                report.kind = Some(match signal {
+                    nix::libc::SIGABRT => FailureKind::ChildAborted,
+                    _ if exit.is_accident() => FailureKind::ChildCrashed,
+                    _ => FailureKind::Assertion,
                 });
+                report.is_from_kernel = true;
                 report.lines =
                     vec![shorten(&format!("the child process {program} died of signal {signal}"))];
                 self.add_failure(Some(([Timestamp::from_microsecond(*unix_us).ok(); 2], report)));
@@ -190,7 +191,7 @@ impl NodeOutput {
         let is_ignored = lines
             .iter()
             .any(|line| self.checks.ignored_panics.iter().any(|it| it.is_match(line.as_bytes())));
-        if report.kind >= Some(FailureKind::Assertion) {
+        if report.kind >= Some(FailureKind::Assertion) && !report.is_from_kernel {
             let second_us = time.map(|it| it.as_second() * 1_000_000);
             *self.fatal_reports.entry((second_us, is_ignored)).or_default() += 1;
         }
@@ -263,7 +264,8 @@ mod tests {
             let mut found =
                 search("ignore-panic=idle", "db: db.c:7: run: Assertion `idle' failed.");
             for exit in signals.iter().copied().map(Exit::Signal) {
-                found.add_child_exit(&ChildExit { program: "db".to_owned(), exit, unix_us: 0 });
+                let program = "db".to_owned();
+                found.add_child_exit(&ChildExit { program, exit, unix_us: 0, is_permanent: false });
             }
             assert_eq!(found.failures.values().flatten().count(), crashes, "{signals:?}");
         }
@@ -271,7 +273,9 @@ mod tests {
 
     #[test]
     fn of_endless_panics_the_first_and_the_last_are_kept_unless_they_are_ignored() {
-        let log = Vec::from_iter((0..1000).map(|n| format!("2026-01-01T00:00:01.000Z panic: {n}")));
+        let stamp = "2026-01-01T00:00:01.000Z";
+        let log =
+            Vec::from_iter((0..1000).map(|n| format!("{stamp} panic: {n}\n{stamp} main.run()")));
         let found =
             search("ignore-panic=: (0|999)$", log.join("\n")).failures.pop_first().unwrap().1;
         assert_eq!((found.len(), found[0].0), (FAILURES_MAX, "2026-01-01T00:00:01Z".parse().ok()));
@@ -293,7 +297,12 @@ mod tests {
             let mut found = search("all=true", &log);
             for unix_us in seconds.iter().map(|it| it * 1_000_000) {
                 let program = "python3".to_owned();
-                found.add_child_exit(&ChildExit { program, exit: Exit::Code(1), unix_us });
+                found.add_child_exit(&ChildExit {
+                    program,
+                    exit: Exit::Code(1),
+                    unix_us,
+                    is_permanent: false,
+                });
             }
             assert_eq!(found.failures[&None][0].1.kind.is_some(), is_fatal, "{seconds:?}");
         }

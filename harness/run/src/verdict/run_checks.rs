@@ -8,7 +8,6 @@ use harness_case::TestCase;
 use harness_config::checks::Checks;
 use nemesis::fault::Fault;
 use nemesis::plan::PlannedFault;
-use workloads::read_back;
 
 /// The consistency models under which no read may be stale.
 pub const CURRENT_READS: [&str; 3] = ["linearizable", "strict-serializable", "strong-serializable"];
@@ -22,8 +21,7 @@ pub fn requirements(
     plan: &[PlannedFault],
     checks: &Checks,
 ) -> Option<Requirements> {
-    let model = read_back::data_model(case.workload.interface)
-        .filter(|_| !case.workload.uses_revisions())?;
+    let model = case.workload.properties().data_model?;
     let skews_clocks = |planned: &PlannedFault| {
         matches!(planned.does, Fault::Clocks { .. } | Fault::WallClocks { .. })
     };
@@ -62,12 +60,19 @@ pub(crate) fn requirements_after(
 pub fn disk_faults(plan: &[PlannedFault], history: &History, names: &[String]) -> Vec<DiskFault> {
     let mut faults = Vec::new();
     for planned in plan.iter().chain(&super::injected::unplanned(history)) {
-        let (nodes, destroys_data) = match &planned.does {
-            Fault::Wipe { on } => (on, true),
-            Fault::Disks { on, disk, .. } => (on, disk.lies || disk.corrupt_ppm > 0),
+        let (nodes, fault): (_, fn(u32, String) -> DiskFault) = match &planned.does {
+            Fault::Wipe { on } => (on, DiskFault::lasting),
+            Fault::Disks { on, disk, .. } if disk.lies || disk.corrupt_ppm > 0 => {
+                (on, DiskFault::lasting)
+            }
+            Fault::Disks { on, disk, .. }
+                if disk.sync_delay_us > 0 && disk.write_error_ppm == 0 && !disk.is_full =>
+            {
+                (on, DiskFault::delay)
+            }
+            Fault::Disks { on, .. } => (on, DiskFault::transient),
             _ => continue,
         };
-        let fault = if destroys_data { DiskFault::lasting } else { DiskFault::transient };
         let names = nodes.iter().filter_map(|node| names.get(usize::from(node.0)));
         faults.extend(names.map(|name| fault(planned.id, name.clone())));
     }

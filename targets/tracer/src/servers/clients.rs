@@ -224,6 +224,7 @@ impl ServerWorld {
     pub(super) fn note_ready(&mut self, node: NodeId) {
         let host = &mut self.hosts[usize::from(node.0)];
         if host.is_running() && !std::mem::replace(&mut host.is_ready, true) {
+            host.permanent_children.node_serves();
             self.hub().into_iter().for_each(|hub| hub.node_is_ready(node));
             self.trace_node(node, format_args!("ready"));
             self.tell(node.0.into(), NodeEvent::Serving);

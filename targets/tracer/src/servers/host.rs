@@ -3,11 +3,11 @@
 use super::ServerWorld;
 use super::messages::Order;
 use crate::virtual_time::{
-    Action, Content, FileEvent, Launch, Machine, MachineError, Report, Segment, Step,
+    Action, ChildEvent, Content, FileEvent, Launch, Machine, MachineError, Report, Segment, Step,
 };
 use checkers_core::history::model::Exit;
 use std::collections::VecDeque;
-use targets_core::child_exits::{ChildExit, decode_wait_status};
+use targets_core::child_exits::{ChildExit, PermanentChildren, decode_wait_status};
 use targets_core::environment::NodeEvent;
 use targets_core::events::{Event, HeldOperation};
 use targets_core::links::NodeId;
@@ -36,6 +36,7 @@ pub(super) struct Host {
     /// How it has ended; nothing while it runs, and before its first start.
     pub(super) end: Option<String>,
     pub(super) is_ready: bool,
+    pub(super) permanent_children: PermanentChildren,
     pub(super) is_paused: bool,
     pub(super) is_stopping: bool,
     pub(super) settings: NodeSettings,
@@ -117,6 +118,20 @@ impl ServerWorld {
         }
     }
 
+    fn observe_child(&mut self, at: usize, event: ChildEvent) {
+        let permanent = &mut self.hosts[at].permanent_children;
+        match event {
+            ChildEvent::Executed(command) => permanent.add_running(command),
+            ChildEvent::Exited { program, command, status } => {
+                let exit = decode_wait_status(status);
+                let is_permanent = permanent.add_exit(command, exit);
+                let unix_us = ProgramOutput::unix_us(self.now_ns);
+                let exit = ChildExit { program, exit, unix_us, is_permanent };
+                self.output.child_exits.add(NodeId(at as u8), exit);
+            }
+        }
+    }
+
     fn step(&mut self, at: usize, is_paused: bool) -> Option<(String, u64)> {
         if self.output.failure.is_some() {
             return None;
@@ -142,10 +157,8 @@ impl ServerWorld {
         self.hosts[at].disk_reply = report.disk_reply.take();
         self.output.files.extend(report.files.drain(..));
         self.output.refusals.extend(report.refusals.drain(..));
-        for (program, status) in report.child_exits.drain(..) {
-            let unix_us = (ProgramOutput::EPOCH_SECONDS * 1_000_000 + now_ns / 1000).cast_signed();
-            let exit = ChildExit { program, exit: decode_wait_status(status), unix_us };
-            self.output.child_exits.add(NodeId(at as u8), exit);
+        for event in report.children.drain(..) {
+            self.observe_child(at, event);
         }
         self.watch_refusal(at, report.failed_call.take());
         self.output.assertions[at].append(&mut report.assertions);

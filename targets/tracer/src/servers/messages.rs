@@ -20,7 +20,9 @@ pub enum Order {
     SetUp {
         follows_leader: bool,
     },
-    ReplaceClients,
+    ReplaceClients {
+        first: u32,
+    },
     Invoke {
         client: u32,
         node: NodeId,

@@ -292,8 +292,16 @@ impl SimulatedServers for ServerWorld {
         Some(self.clients.queries())
     }
 
+    fn take_permanent_errors(&mut self) -> Vec<(NodeId, targets_core::child_exits::ChildExit)> {
+        self.output.child_exits.take_permanent_errors()
+    }
+
     fn replace_clients(&mut self) {
-        self.order(&messages::Order::ReplaceClients);
+        self.replace_clients_from(0);
+    }
+
+    fn replace_clients_from(&mut self, first: u32) {
+        self.order(&messages::Order::ReplaceClients { first });
     }
 
     fn log(&self, node: NodeId) -> &str {

@@ -18,7 +18,9 @@ mod wire;
 pub(crate) use core_pin::CorePin;
 pub(crate) use machine::Machine;
 pub use wire::{ASSERTIONS, DATA_DIRECTORY, Launch, ProcessSpec};
-pub(crate) use wire::{Action, Content, FileEvent, MachineError, Report, Segment, Step};
+pub(crate) use wire::{
+    Action, ChildEvent, Content, FileEvent, MachineError, Report, Segment, Step,
+};
 
 /// The only argument with which this executable is a machine.
 pub const MACHINE_FLAG: &str = machine::FLAG;

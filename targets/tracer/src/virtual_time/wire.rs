@@ -5,6 +5,7 @@ use serde::{Deserialize, Serialize};
 use std::ffi::OsString;
 use std::io::{self, Read, Write};
 use std::net::{Ipv4Addr, SocketAddrV4};
+use targets_core::child_exits::CommandHash;
 use targets_core::environment::Disk;
 use targets_core::events::{FileDamage, FileOperation};
 use targets_core::persistence::{DiskReply, DiskRequest, Survivors};
@@ -180,8 +181,8 @@ pub(crate) struct Report {
     pub(crate) end: Option<String>,
     /// Commands that have ended: their ids, how, and the end of their output.
     pub(crate) commands: Vec<(u64, String, String)>,
-    /// Descendants of the program that have ended: their executables and wait statuses.
-    pub(crate) child_exits: Vec<(String, i32)>,
+    /// What the descendants of the program have done, in order.
+    pub(crate) children: Vec<ChildEvent>,
     /// The path and the offset of the damage that was asked for.
     pub(crate) damaged: Option<(String, u64)>,
     pub(crate) disk_reply: Option<DiskReply>,
@@ -194,6 +195,17 @@ pub(crate) struct Report {
     pub(crate) assertions: Vec<u8>,
     /// Which threads have begun to stall, and where.
     pub(crate) stalls: Vec<String>,
+}
+
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) enum ChildEvent {
+    Executed(CommandHash),
+    /// With the file name of its executable, and its wait status.
+    Exited {
+        program: String,
+        command: Option<CommandHash>,
+        status: i32,
+    },
 }
 
 impl Report {

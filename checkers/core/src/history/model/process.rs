@@ -27,6 +27,12 @@ impl Exit {
     pub fn is_program_error(self) -> bool {
         matches!(self, Self::Signal(4 | 6 | 7 | 8 | 11))
     }
+
+    /// Whether it is SIGILL, SIGFPE or SIGSEGV. Unlike these, SIGABRT is how a program stops on
+    /// purpose, and SIGBUS is how a mapped file reports an I/O error.
+    pub fn is_accident(self) -> bool {
+        matches!(self, Self::Signal(4 | 8 | 11))
+    }
 }
 
 #[derive(Clone, Debug)]

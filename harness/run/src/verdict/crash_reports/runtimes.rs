@@ -1,7 +1,9 @@
 //! The format of each runtime's reports. `harness/tests/all/crash_reports.rs` runs real programs.
 
 use super::{CrashReport, quote};
-use checkers_core::crashes::FailureKind::{self, Assertion, InRequest, Sanitizer, Uncaught};
+use checkers_core::crashes::FailureKind::{
+    self, Assertion, InRequest, MemoryFault, Sanitizer, Uncaught,
+};
 use regex::bytes::{Regex, RegexSet};
 use std::sync::LazyLock;
 use targets_core::secrets::mask_quoted;
@@ -34,13 +36,15 @@ const STARTS: &[(&str, Option<FailureKind>, ReadLine)] = &[
     (r"^(\S.*)?thread '[^']*' (\(\d+\) )?(panicked at |has overflowed its)", Some(Uncaught), rust),
     (r"^panic: |^(\S.*)?http2?: panic serving ", Some(Uncaught), go),
     (r"^fatal error: ", Some(Assertion), go),
+    (r"^SIG(SEGV|FPE|ILL): ", Some(MemoryFault), go),
+    (r"^SIG(ABRT|BUS): ", Some(Assertion), go),
     (r"^WARNING: DATA RACE$", Some(Sanitizer), go),
     (r"^goroutine .*\[running\]:$", None, go),
     (r#"^Exception in thread ""#, Some(Uncaught), java),
     (r"A fatal error has been detected by the Java Runtime", Some(Assertion), single_line),
     (r"^\tat ", None, java),
     (
-        r"^Exception (ignored )?in thread |Task exception was never retrieved$",
+        r"^Exception (ignored )?in thread |(Task exception was never retrieved|Unhandled exception in client_connected_cb)$",
         Some(Uncaught),
         python,
     ),
@@ -58,7 +62,7 @@ const STARTS: &[(&str, Option<FailureKind>, ReadLine)] = &[
     ),
     (
         r"^(\S+: line \d+: +\d+ Segmentation fault |Segmentation fault( \(core dumped\))?$)",
-        Some(Assertion),
+        Some(MemoryFault),
         single_line,
     ),
     (r"^(==\S+)?==\d+== ?(ERROR: \w+|WARNING: Memory)Sanitizer", Some(Sanitizer), sanitizer),
@@ -72,6 +76,19 @@ pub(super) fn start(line: &str) -> Option<Start> {
     });
     let (_, kind, read) = STARTS[PATTERNS.matches(line.as_bytes()).into_iter().next()?];
     Some(Start { kind, read })
+}
+
+/// Where a report of several lines may begin in this line, if that is not at its start.
+pub(super) fn start_behind_prefix(line: &str) -> Option<usize> {
+    static FIRST_WORDS: LazyLock<Regex> = LazyLock::new(|| {
+        let words = "panic: |fatal error: |SIG[A-Z]+: |WARNING: |Exception (ignored )?in thread |\
+                     Task exception was|Unhandled exception in|Traceback \\(|thread '|\
+                     ==\\d+==|\\tat |    at ";
+        Regex::new(&format!("(?-u){words}")).expect("it is valid")
+    });
+    let at = FIRST_WORDS.find(line.as_bytes())?.start();
+    let (prefix, rest) = line.split_at(at);
+    (!prefix.trim().is_empty() && start(rest).is_some()).then_some(at)
 }
 
 /// The groups of a pattern, joined by colons, if it matches.
@@ -144,9 +161,9 @@ fn rust(report: &mut CrashReport, line: &str) -> Part {
 }
 
 fn go(report: &mut CrashReport, line: &str) -> Part {
-    // Other programs use these words too, but only the runtime adds a stack.
-    if report.lines[0].starts_with("fatal error: ") {
-        report.kind = report.has_stack.then_some(Assertion);
+    report.needs_stack = true;
+    if line.starts_with("[signal SIGSEGV") && !report.has_stack {
+        report.kind = Some(MemoryFault);
     }
     match find!(r"^(?:  )?(?:\S*/)?(\S+\.\S+|panic)\([^()]*\)$", line) {
         Some(frame) => {
@@ -159,7 +176,10 @@ fn go(report: &mut CrashReport, line: &str) -> Part {
             Part::Inner
         }
         None if line.starts_with("goroutine ") && !report.has_stack => Part::Inner,
-        None if report.kind.is_none() && !report.has_stack => Part::Foreign,
+        // The runtime indents the further lines of a message with a tab.
+        None if !report.has_stack && (report.kind.is_none() || !line.starts_with('\t')) => {
+            Part::Foreign
+        }
         None => report.part_beside_frames(line),
     }
 }
@@ -167,15 +187,25 @@ fn go(report: &mut CrashReport, line: &str) -> Part {
 fn java(report: &mut CrashReport, line: &str) -> Part {
     report.is_assertion = report.lines[0].contains("java.lang.AssertionError");
     report.continues_chain = report.lines[0].starts_with("Caused by: ");
+    // The virtual machine omits the stack of some exceptions, as when its heap is exhausted.
+    report.needs_stack = find!(r#"" (\w+\.)+\w+(:|$)"#, &report.lines[0]).is_none();
     match find!(r"^\tat (?:\S*/)?([^\s(]+)\(", line) {
         Some(frame) => report.add_frame(&frame),
         None => report.part_beside_frames(line),
     }
 }
 
+/// Whether it is the headline for a thread of Python. Java puts the name in quotes.
+pub(super) fn is_python_thread(line: &str) -> bool {
+    line.strip_prefix("Exception in thread ").is_some_and(|name| !name.starts_with('"'))
+}
+
 /// Python prints the innermost frame last, and then the message. A traceback begins at the frame
 /// that has caught its exception.
 fn python(report: &mut CrashReport, line: &str) -> Part {
+    // A future that was given an exception has no traceback, but names its task.
+    report.needs_stack = report.lines.len() == 1;
+    report.awaits_exception = is_python_thread(&report.lines[0]);
     report.continues_chain =
         find!("^(The|During handling of the) above exception", &report.lines[0]).is_some();
     if let Some(frame) = find!(r#"^ +File "(?:.*/)?(.*)", line \d+, in (\S+)"#, line) {
@@ -201,13 +231,21 @@ fn python(report: &mut CrashReport, line: &str) -> Part {
             report.kind = Some(InRequest);
         }
         report.lines.push(quote(line));
+        report.awaits_exception = false;
         (report.message, report.is_assertion) =
             (vec![mask_quoted(line)], class == "AssertionError");
         return Part::Last;
     } else if line.starts_with("future: <") && report.lines.len() == 1 {
         report.lines.push(quote(line));
-    } else if !line.starts_with(' ') && (report.has_stack || !line.starts_with("Traceback ")) {
-        return Part::Foreign;
+        report.needs_stack = false;
+    } else if !line.starts_with(' ') {
+        // Another thread that ends at the same time begins its traceback in the middle of this one.
+        let is_expected = !report.has_stack || report.awaits_exception;
+        return if is_expected && line.starts_with("Traceback ") {
+            Part::Inner
+        } else {
+            Part::Foreign
+        };
     }
     Part::Inner
 }

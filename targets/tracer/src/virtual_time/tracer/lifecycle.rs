@@ -4,12 +4,12 @@ use super::memory::Memory;
 use super::state::{Awaited, Next, Program, Thread};
 use super::sys::{self, Registers};
 use super::{in_process, vdso};
-use crate::virtual_time::wire::MachineError;
+use crate::virtual_time::wire::{ChildEvent, MachineError};
 use nix::errno::Errno;
 use std::fs;
 use std::os::unix::fs::FileExt;
 use syscalls::Sysno;
-use targets_linux::child_watch::program_name;
+use targets_linux::child_watch::{command_hash, program_name};
 use targets_linux::process_stat::ProcessStat;
 
 /// So long a thread may compute, or block in the kernel, between two stops.
@@ -49,7 +49,9 @@ impl Program {
             self.process_cpu_ns.remove(&thread);
             self.forget_program(thread);
             self.end_command(thread, &end);
-            self.report.child_exits.extend(self.children.remove(&thread).map(|it| (it, status)));
+            if let Some((program, command)) = self.children.remove(&thread) {
+                self.report.children.push(ChildEvent::Exited { program, command, status });
+            }
             if let Some(at) = self.node_pids.iter().position(|pid| *pid == thread) {
                 self.node_pids.remove(at);
                 if !self.is_terminating || self.node_pids.is_empty() || end != "exit code 0" {
@@ -96,7 +98,7 @@ impl Program {
             let process = sys::open_process(id).map_err(MachineError::refused("pidfd_open"))?;
             self.processes.insert(id, process);
             if self.node_pids.contains(&creator_pid) || self.children.contains_key(&creator_pid) {
-                self.children.insert(id, program_name(id).unwrap_or_default());
+                self.children.insert(id, (program_name(id).unwrap_or_default(), None));
             }
         }
         let pid = if is_thread { creator_pid } else { id };
@@ -144,7 +146,10 @@ impl Program {
     pub(super) fn after_exec(&mut self, id: i32) -> Result<(), MachineError> {
         self.execute_call(id)?.ok_or(MachineError::Lost("it was killed during exec".to_owned()))?;
         self.forget_program(id);
-        self.children.entry(id).and_modify(|it| *it = program_name(id).unwrap_or_default());
+        if let Some(child) = self.children.get_mut(&id) {
+            *child = (program_name(id).unwrap_or_default(), command_hash(id));
+            self.report.children.extend(child.1.map(ChildEvent::Executed));
+        }
         self.map_vdso(id)?;
         let (memory, stack) = (Memory(id), self.thread(id).registers.rsp);
         // The stack holds argc, argv, the environment, and then the auxiliary vector.

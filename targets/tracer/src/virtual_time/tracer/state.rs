@@ -260,7 +260,7 @@ pub(super) struct Program {
     /// Ordered by id, because choices among them must be repeatable.
     pub(super) threads: BTreeMap<i32, Thread>,
     /// The executable of each descendant of the node's own processes.
-    pub(super) children: BTreeMap<i32, String>,
+    pub(super) children: BTreeMap<i32, (String, Option<targets_core::child_exits::CommandHash>)>,
     /// A pidfd for each process.
     pub(super) processes: BTreeMap<i32, OwnedFd>,
     /// New threads whose first stop came before their creator's.

@@ -74,6 +74,7 @@ const RECORDS: &[&str] = &[
     "panic",
     "probes",
     "roll-call",
+    "stops-on-skew",
     "supervised",
     EVERY_NODE_NOTE,
 ];
@@ -105,6 +106,20 @@ pub fn is_logged_assertion(line: &str) -> bool {
 /// Those releases also recorded an assertion that was caught, which has no headline.
 pub fn was_handled(lines: &[String]) -> bool {
     matches!(lines, [line] if line.trim_start_matches("java.lang.").starts_with("AssertionError"))
+}
+
+/// Whether the lines of a crash report name `ECONNRESET` or `EPIPE`, by their symbols or by the
+/// descriptions of strerror(3), which runtimes copy.
+pub fn reports_hang_up(lines: &[String]) -> bool {
+    let Some(message) = lines.last() else { return false };
+    let names = ["ECONNRESET", "EPIPE", "ConnectionReset", "BrokenPipe"];
+    let descriptions = ["Connection reset", "connection reset", "Broken pipe", "broken pipe"];
+    names.into_iter().chain(descriptions).any(|error| {
+        let is_whole = |(at, _): (usize, &str)| {
+            !message[at + error.len()..].starts_with(|next: char| next.is_ascii_lowercase())
+        };
+        message.match_indices(error).any(is_whole)
+    })
 }
 
 impl RunModel {
