@@ -11,49 +11,52 @@ use checkers_core::service::{AuditStep, Record, record_evidence};
 use checkers_core::verdict::{Judgement, Verdict};
 use checkers_core::words::quoted;
 
-/// The name of this check.
+/// The key of `--check` that turns this evidence off.
 pub const CHECKER: &str = "audit";
 
-/// Compares the final roll call with the baseline. There is no judgement if the final reads have
-/// taken its place, unless the baseline or an audit step has failed.
-pub fn check(
+/// A doubt if the baseline or an audit step has failed.
+pub fn judge_evidence(history: &History, recovery: Option<&Expectation>) -> Option<Judgement> {
+    let baseline = RollCall::baseline(history)?;
+    let doubt = |why, reason| {
+        let (checker, claim) = ("evidence".to_owned(), "the run collects its evidence".to_owned());
+        Judgement { checker, claim, verdict: Verdict::Unknown { why }, figures: Vec::new() }
+            .with_reason(reason)
+    };
+    if baseline.serving.is_empty() {
+        let failure = baseline.describe_failure(baseline.errors.keys().next()?, "of the start");
+        let why = format!("the baseline found no serving node: {failure}");
+        return Some(doubt(why, Reason::TooFewOperations));
+    }
+    let (step, why) =
+        AuditStep::all_in(history).find_map(|(_, it)| Some((it.step, it.failure?)))?;
+    let why = quoted(&format!("`{step}` could not finish: {why}"), 4 * TEXT_CHARS_MAX);
+    Some(doubt(why, recovery.map_or(Reason::TooFewOperations, Expectation::reason)))
+}
+
+/// The result for a node of the baseline that has missed the final roll call: of `recovery` if the
+/// system has to recover, and otherwise of `convergence`, as for a node without final reads.
+pub fn judge_missing_node(
     target: &str,
     history: &History,
     excused: &[String],
     recovery: Option<&Expectation>,
 ) -> Option<Judgement> {
     let baseline = RollCall::baseline(history)?;
-    let judge = |verdict| Judgement {
-        checker: CHECKER.to_owned(),
-        claim: format!("as many nodes of {target} serve at the end as at the start"),
-        verdict,
-        figures: vec![("nodes in the baseline".to_owned(), baseline.serving.len().to_string())],
-    };
-    if baseline.serving.is_empty() {
-        let failure = baseline.describe_failure(baseline.errors.keys().next()?, "of the start");
-        let why = format!("the baseline found no serving node: {failure}");
-        return Some(judge(Verdict::Unknown { why }).with_reason(Reason::TooFewOperations));
-    }
-    let failed = AuditStep::all_in(history).find_map(|(_, it)| Some((it.step, it.failure?)));
-    if let Some((step, why)) = failed {
-        let why = quoted(&format!("`{step}` could not finish: {why}"), 4 * TEXT_CHARS_MAX);
-        let reason = recovery.map_or(Reason::TooFewOperations, Expectation::reason);
-        return Some(judge(Verdict::Unknown { why }).with_reason(reason));
-    }
     let (index, last) = RollCall::all_in(history).find(|(_, it)| it.is_final)?;
-    let Some(node) = last.missing_node(&baseline, excused) else {
-        return Some(judge(Verdict::Valid));
-    };
+    let node = last.missing_node(&baseline, excused)?;
     let sentence = last.describe_failure(node, "of the final heal, although it did at the start");
-    let (verdict, reason) = match recovery {
+    let (checker, verdict, reason) = match recovery {
         Some(expected) => {
             let end_ns = history.events()[index].time_ns;
             let span = (end_ns.saturating_sub(last.waited_ns), end_ns);
             let mut evidence = record_evidence::<RollCall>(index, span, "did not serve".to_owned());
             evidence.node = Some(quoted(node, TEXT_CHARS_MAX));
-            (expected.verdict(sentence, vec![evidence], None), expected.reason())
+            let verdict = expected.verdict(sentence, vec![evidence], None);
+            (crate::recovery::CHECKER, verdict, expected.reason())
         }
-        None => (Verdict::Unknown { why: sentence }, Reason::NodeUnresponsive),
+        None => ("convergence", Verdict::Unknown { why: sentence }, Reason::NodeUnresponsive),
     };
-    Some(judge(verdict).with_reason(reason))
+    let claim = format!("as many nodes of {target} serve at the end as at the start");
+    let figures = vec![("nodes in the baseline".to_owned(), baseline.serving.len().to_string())];
+    Some(Judgement { checker: checker.to_owned(), claim, verdict, figures }.with_reason(reason))
 }

@@ -4,6 +4,7 @@
 
 pub mod assertions;
 pub mod budget;
+pub mod check_table;
 mod compat;
 pub mod crashes;
 pub mod evidence_ops;

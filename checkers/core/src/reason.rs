@@ -35,7 +35,7 @@ macro_rules! reasons {
 
 reasons! {
     // Unknown verdicts.
-    Undecided = "undecided": "A checker could not decide, as when its search budget ran out."
+    Undecided = "undecided": "A checker could not decide, as when its time or memory ran out."
     CheckTimedOut = "check-timed-out": "Checking exceeded its time limit, or was cancelled."
     IncompleteRun = "incomplete-run": "The run ended before its last phase."
     TooFewOperations = "too-few-operations": "Too few operations succeeded to test the system."
@@ -44,7 +44,7 @@ reasons! {
         "Writes were still missing or arriving when reading stopped."
     NodeUnresponsive = "node-unresponsive": "A node answered no final read."
     NotRecovered = "not-recovered":
-        "A function, a key, a node or a worker did not work again after all faults were healed."
+        "A function, a key, a node or a worker did not work again, or a final read is missing."
     SetupMayBeLost = "setup-may-be-lost":
         "A system without durability stayed down after a crash, which may have erased its schema."
     ContactLost = "contact-lost": "The connection to a host was lost."
@@ -63,7 +63,7 @@ reasons! {
     MaxDown = "max-down": "The fault would have exceeded `max-down`."
     NoTarget = "no-target": "The fault's nodes or links were absent, or taken by other faults."
     NotInjected = "not-injected":
-        "The fault or scenario step could not be started for another reason."
+        "The fault or scenario step could not be started, or its effect was not observed."
     Unconfirmed = "unconfirmed": "The fault was injected, but its effect was not observed."
     NoTraffic = "no-traffic": "The system sent no packet over the fault's links."
     KeptAnswering = "kept-answering": "A node kept answering while it was killed or paused."
@@ -119,32 +119,40 @@ reasons! {
 }
 
 impl Reason {
+    /// The reason that a verdict gives for this one. Causes with one remedy share a code, and stay
+    /// apart only for the checks and hunts that treat them differently.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn reported(self) -> Self {
+        match self {
+            Self::FinalReadsMissing | Self::NodeUnresponsive | Self::SetupMayBeLost => {
+                Self::NotRecovered
+            }
+            Self::MissedLeader => Self::NoLeader,
+            Self::Unconfirmed => Self::NotInjected,
+            Self::DiskLimit => Self::EnvironmentLimit,
+            Self::CheckTimedOut => Self::Undecided,
+            other => other,
+        }
+    }
+
     /// What to do if it makes a verdict unknown. Nothing if it is only a warning or a note.
     #[doc(hidden)]
     pub fn remedy(self) -> Option<&'static str> {
-        Some(match self {
+        Some(match self.reported() {
             Self::Undecided => {
-                "If a limit was reached, run `tribunal check` with a larger `--budget` or \
-                 `--mem`, or use fewer clients for each key. Otherwise record a longer history."
-            }
-            Self::CheckTimedOut => {
-                "Increase `--check-budget`, or run `tribunal check` with a larger `--budget`."
+                "If a limit was reached, increase `--check-budget`, or run `tribunal check` with a \
+                 larger `--budget` or `--mem`. Otherwise record a longer history."
             }
             Self::IncompleteRun => "Repeat the run, and let it finish.",
             Self::TooFewOperations => {
                 "Check the client with `tribunal try` and `--faults none`. If both pass, increase \
                  `--time`, `--fault-interval` or `--op-timeout`."
             }
-            Self::FinalReadsMissing | Self::NodeUnresponsive => {
-                "Read the logs of the nodes. If they recover slowly, increase `--settle`."
-            }
             Self::ReplicationLag => "Allow more time with `--check converge-within=DURATION`.",
             Self::NotRecovered => {
-                "Read the logs of the nodes. `--check recover-within=90s` waits longer, and then \
-                 fails the run."
-            }
-            Self::SetupMayBeLost => {
-                "Create the schema at every start, or pass `--check recover-within=90s`."
+                "Read the logs of the nodes. If they may only be slow, `--check recover-within=90s` \
+                 waits longer, and then fails the run."
             }
             Self::ContactLost => "Check the host, and run `tribunal heal`.",
             Self::RestartFailed => "Correct `restart` in the system file, and run `tribunal heal`.",
@@ -175,13 +183,13 @@ impl Reason {
             Self::Unsupported => {
                 "Run `tribunal doctor`, or exclude the fault with `--faults default,-NAME`."
             }
-            Self::NoLeader | Self::MissedLeader => {
+            Self::NoLeader => {
                 "Check `[leader]` with `tribunal try`. If elections are slow, increase \
                  `--fault-interval`."
             }
             Self::MaxDown => "Increase `max-down`, or choose a fault that stops fewer nodes.",
             Self::NoTarget => "Add nodes, or choose faults that do not compete for the same node.",
-            Self::NotInjected | Self::Unconfirmed => {
+            Self::NotInjected => {
                 "The report says what was observed for each fault. Check the environment with \
                  `tribunal doctor`, and on a busy machine increase `--fault-length`."
             }
@@ -192,7 +200,7 @@ impl Reason {
             Self::KeptAnswering => {
                 "Correct `runs` or `start`, so that faults hit the server and not a wrapper."
             }
-            Self::EnvironmentLimit | Self::DiskLimit => {
+            Self::EnvironmentLimit => {
                 "Repeat the run without the feature that the message names, or in another \
                  environment."
             }

@@ -90,7 +90,7 @@ impl Serialize for Judgement {
             figures: &'a [(String, String)],
         }
         let Self { checker, claim, verdict, figures } = self;
-        WithReasons { checker, claim, verdict, reasons: self.reasons(), figures }
+        WithReasons { checker, claim, verdict, reasons: reported(self.reasons()), figures }
             .serialize(serializer)
     }
 }
@@ -114,6 +114,13 @@ pub fn unknown_reasons(judgements: &[Judgement]) -> Vec<Reason> {
         }
     }
     reasons
+}
+
+/// The codes that JSON gives for these reasons, in order and each once.
+#[doc(hidden)]
+pub fn reported(reasons: Vec<Reason>) -> Vec<Reason> {
+    let mut seen = std::collections::BTreeSet::new();
+    reasons.into_iter().map(Reason::reported).filter(|reason| seen.insert(*reason)).collect()
 }
 
 impl Judgement {
@@ -169,28 +176,11 @@ impl Judgement {
     pub fn failure(&self) -> Option<&'static str> {
         let Verdict::Invalid { evidence } = &self.verdict else { return None };
         let note = evidence.ops().first().map_or("", |op| op.f.as_str());
-        Some(match self.checker.as_str() {
-            "assertions" => "an assertion failed",
-            "commands" => "a test command failed",
-            "convergence" => "the nodes did not converge",
-            "crashes" if note == "panic" => "a thread or a process of a node crashed",
-            "crashes" if note == "log-match" => "a log line matched a forbidden pattern",
-            "crashes" => "a node crashed or did not restart",
-            "custom" => "the custom checker found a violation",
-            "durability" => "acknowledged writes were lost",
-            "effects" => "a request's effect was lost, duplicated or out of place",
-            "exec" => "the test command failed",
-            "model-program" => "the history violates its model",
-            "ranges" => "a scan or a batch broke its guarantee",
-            "verify" => "an invariant does not hold",
-            "watch" => "a watch, a revision or a lease broke its guarantee",
-            "elections" => "a term had two leaders",
-            "integrity" => "a successful response had an unreadable value",
-            "audit" | "liveness" | "recovery" => "the system did not recover from its faults",
-            "majority" => "a connected majority did not serve",
-            "progress" => "an outage exceeded the recovery deadline",
-            _ => return None,
-        })
+        match (self.checker.as_str(), note) {
+            ("crashes", "panic") => Some("a thread or a process of a node crashed"),
+            ("crashes", "log-match") => Some("a log line matched a forbidden pattern"),
+            (check, _) => crate::check_table::find(check)?.headline,
+        }
     }
 }
 

@@ -11,11 +11,13 @@
 
 mod probes;
 mod service;
+mod window;
 
 #[doc(hidden)]
 pub use {
     probes::{Availability, Capability, Probes},
     service::ServedFunction,
+    window::{Baseline, Window},
 };
 
 use crate::final_state::FinalState;

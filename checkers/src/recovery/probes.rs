@@ -17,6 +17,9 @@ pub struct Probes {
     /// The functions that the resumed workload did not choose often enough.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub unconfirmed: Vec<Availability>,
+    /// The functions whose baseline was too thin to compare their share of failures.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub uncompared: BTreeSet<String>,
 }
 
 impl Record for Probes {
@@ -97,7 +100,7 @@ impl Availability {
             Capability::Key(f, key) => format!("serve `{f}` of {key}"),
             Capability::Work(role) => format!("do the work of the role {role}"),
         };
-        let errors = self.errors.iter().map(|(node, error)| format!("{node}: {error:.80}"));
+        let errors = self.errors.iter().map(|(node, error)| format!("{node}: {error:.110}"));
         format!(
             "{} of the nodes should {} after the faults, but only {} did within {} ({})",
             self.required,

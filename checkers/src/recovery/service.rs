@@ -1,6 +1,6 @@
 //! Which node served which function and key, before the first fault and after the final heal.
 
-use super::Expectation;
+use super::{Baseline, Expectation};
 use crate::roll_call::RollCall;
 use checkers_core::history::model::adapter::errors::ErrorKind;
 use checkers_core::history::notes::Phase;
@@ -33,7 +33,7 @@ pub struct ServedFunction {
     pub attempts_per_success: u64,
     /// The mean time between its invocations.
     pub interval_ns: u64,
-    pub serving_again: BTreeSet<String>,
+    pub baseline: Baseline,
     /// An invocation for some of the keys that have not been served again.
     pub unconfirmed_keys: Vec<usize>,
 }
@@ -42,6 +42,8 @@ pub struct ServedFunction {
 struct Usage {
     /// By node: its successes and its attempts before the faults.
     before: BTreeMap<Symbol, (u64, u64)>,
+    /// The same with contention counted as a success, since the node has answered.
+    answers_before: BTreeMap<Symbol, (u64, u64)>,
     keys: FxHashMap<(Option<Symbol>, usize), KeyUsage>,
     /// The successes and the attempts until the final heal, and the time that they span.
     total: (u64, u64),
@@ -68,7 +70,7 @@ impl Expectation {
         let readers = RollCall::baseline(history).map_or(0, |it| it.serving.len());
         let first_fault = history.model().first_fault().map(|at| at.index);
         let summarize = |((f, is_read), usage): (_, Usage)| {
-            let Usage { mut before, keys, total, span_ns, handovers } = usage;
+            let Usage { mut before, answers_before, keys, total, span_ns, handovers } = usage;
             let early = before.values().fold((0, 0), |sum, it| (sum.0 + it.0, sum.1 + it.1));
             let ratios =
                 [early, total].map(|(successes, attempts)| attempts.checked_div(successes));
@@ -78,7 +80,13 @@ impl Expectation {
             let is_presumed = !is_main_read && before.is_empty() && is_side_by_side;
 
             // A shard refuses the keys of the others, and a standby serves only after a failover.
-            before.retain(|_, (successes, attempts)| 4 * *successes >= 3 * *attempts);
+            let serves = |(successes, attempts): &(u64, u64)| 4 * successes >= 3 * attempts;
+            before.retain(|_, counts| serves(counts));
+            let of_servers = answers_before.iter().filter(|it| before.contains_key(it.0));
+            let baseline = of_servers.fold(Baseline::default(), |sum, (_, counts)| Baseline {
+                successes: sum.successes + counts.0,
+                attempts: sum.attempts + counts.1,
+            });
             let least = if is_main_read || is_presumed { readers.max(1) } else { 1 };
             let nodes_per_key = keys
                 .iter()
@@ -100,7 +108,6 @@ impl Expectation {
             unconfirmed.shared_sort_by_key(|(index, has_failed)| {
                 (!has_failed, (*index as u32).wrapping_mul(0x9e37_79b9))
             });
-            let again = BTreeSet::from_iter(keys.values().flat_map(|it| &it.after));
             Some(ServedFunction {
                 is_read,
                 example: keys.values().filter_map(|it| it.example).min()?,
@@ -109,7 +116,7 @@ impl Expectation {
                 is_presumed,
                 attempts_per_success,
                 interval_ns: span_ns.map_or(0, checkers_core::timeline::length) / total.1.max(1),
-                serving_again: again.into_iter().map(|it| history.text(*it).to_owned()).collect(),
+                baseline,
                 unconfirmed_keys: unconfirmed.iter().take(KEYS_MAX).map(|it| it.0).collect(),
             })
         };
@@ -140,9 +147,18 @@ impl Expectation {
                     ErrorKind::Conflict | ErrorKind::LockHeld | ErrorKind::Mismatch
                 )
             });
-            let Some(node) = complete.node.filter(|_| !is_contended) else { continue };
+            let Some(node) = complete.node else { continue };
             let (is_read, is_ok) = (self.is_read(history, invoke), complete.kind == EventType::Ok);
             let usage = functions.entry((invoke.f, is_read)).or_default();
+            let is_in_baseline = baseline.contains(&invoked) && baseline.contains(&completed);
+            if is_in_baseline {
+                let (answers, attempts) = usage.answers_before.entry(node).or_default();
+                *answers += u64::from(is_ok || is_contended);
+                *attempts += 1;
+            }
+            if is_contended {
+                continue;
+            }
             // A transaction has its keys in its argument, so parts of the run stand in for them.
             let is_update_of_many =
                 !is_read && invoke.key.is_none() && matches!(invoke.value, Value::Interned(_));
@@ -157,7 +173,7 @@ impl Expectation {
                 usage.handovers +=
                     u64::from(is_ok && key.last_server.replace(node).is_some_and(|it| it != node));
             }
-            if baseline.contains(&invoked) && baseline.contains(&completed) {
+            if is_in_baseline {
                 let (successes, attempts) = usage.before.entry(node).or_default();
                 (*successes, *attempts) = (*successes + u64::from(is_ok), *attempts + 1);
                 key.before.extend(is_ok.then_some(node));

@@ -8,56 +8,11 @@ mod checks;
 mod tests;
 mod values;
 
+pub use checkers_core::check_table::Anomaly;
 pub use checks::{Violation, violations};
 
 use checkers_core::history::model::Exit;
 use serde::{Deserialize, Serialize};
-
-/// What went wrong. The worst comes first.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-#[serde(rename_all = "kebab-case")]
-#[doc(hidden)]
-pub enum Anomaly {
-    NeverWritten,
-    Lost,
-    Unreadable,
-    Duplicated,
-    FailedWriteApplied,
-    Diverged,
-    Crash,
-    Invariant,
-    Isolation,
-    Stale,
-    /// Any other violation of the consistency model.
-    #[default]
-    Inconsistent,
-    Assertion,
-    TwoLeaders,
-    Outage,
-}
-
-impl Anomaly {
-    /// What the name of a check says by itself.
-    pub fn of_check(check: &str) -> Self {
-        match check {
-            "durability" => Self::Lost,
-            "integrity" => Self::Unreadable,
-            "convergence" | "agreement" => Self::Diverged,
-            "crashes" | "panic" => Self::Crash,
-            "verify" | "commands" | "exec" | "custom" => Self::Invariant,
-            "transactions" => Self::Isolation,
-            "assertions" => Self::Assertion,
-            "elections" => Self::TwoLeaders,
-            "audit" | "liveness" | "majority" | "progress" | "recovery" => Self::Outage,
-            _ => Self::Inconsistent,
-        }
-    }
-
-    /// Whether data was lost or corrupted.
-    pub fn is_damage(self) -> bool {
-        self <= Self::Diverged
-    }
-}
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case")]

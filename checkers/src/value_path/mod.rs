@@ -36,12 +36,7 @@ pub struct TracedRun<'a> {
 /// A system that has never returned a marker may be unable to store one. Such a run counts only if
 /// it fails after a fault, has acknowledged a write, and has returned no other value instead.
 #[doc(hidden)]
-pub fn doubt_if_markers_do_not_fit(history: &History, judgements: &mut [Judgement]) {
-    let ends_ns = judgements.iter().filter_map(|it| match &it.verdict {
-        Verdict::Invalid { evidence } => Some(evidence.span_ns().map_or(u64::MAX, |it| it.1)),
-        _ => None,
-    });
-    let Some(failed_ns) = ends_ns.min() else { return };
+pub fn may_not_store_markers(history: &History, failed_ns: u64) -> bool {
     let run = TracedRun { history, trace: &Trace::default(), nodes: &[], first_key: Some(0) };
     let writes = writes::marked(&run);
     let mut found = history.operations().iter().filter_map(|op| run.values_found_by(*op)).flatten();
@@ -49,16 +44,7 @@ pub fn doubt_if_markers_do_not_fit(history: &History, judgements: &mut [Judgemen
         && writes.values().any(|it| it.acknowledged_ns.is_some())
         && found.clone().next().is_none();
     let is_written = |value| run.marker(value).is_some_and(|it| writes.contains_key(&it));
-    if writes.is_empty() || is_plain_loss || found.any(is_written) {
-        return;
-    }
-    for judgement in
-        judgements.iter_mut().filter(|it| matches!(it.verdict, Verdict::Invalid { .. }))
-    {
-        let why = "the check failed, but no marked value was ever read back, so the system may not \
-                   store integers of 16 digits: run it without --mark-values";
-        judgement.verdict = Verdict::Unknown { why: why.to_owned() };
-    }
+    !(writes.is_empty() || is_plain_loss || found.any(is_written))
 }
 
 impl TracedRun<'_> {

@@ -20,12 +20,13 @@ impl TestCase {
                 | Interface::Bank
                 | Interface::Log
         ) || self.modelled_workload().is_some_and(UserWorkload::has_final);
+        let why_not_rewindable = self.workload.properties().why_not_rewindable;
         let reasons = [
             (!self.target.system.is_a_program(), "it needs a system file"),
             (!self.roster().spared.is_empty(), "it kills every node, and some are spared"),
             (!self.spare_members().is_empty(), "it starts every node, and some are not members"),
             (self.spec.compose.is_some(), "Compose projects are not supported"),
-            (self.workload.uses_revisions(), "revisions and leases differ after a rewind"),
+            (why_not_rewindable.is_some(), why_not_rewindable.unwrap_or_default()),
             (
                 !is_readable,
                 "it needs a kv, txn, set, counter, bank or log workload, or a model with a final operation",

@@ -18,6 +18,7 @@ mod draft;
 pub mod leader_faults;
 mod merge;
 mod nodes;
+mod opening;
 pub(crate) mod resolve;
 mod scenarios;
 mod service;

@@ -30,6 +30,10 @@ impl CaseDraft {
         if names_faults || given.crash_states.flatten().is_some() {
             of_file.scenario = None;
         }
+        // The file's opening belongs to the file's faults.
+        if names_faults || given.scenario.clone().flatten().is_some() {
+            of_file.opening = None;
+        }
         let mut spec = overlay(given, of_file, system).complete();
         // The default of a protocol must not be refused like a fault that the user has named.
         let is_useless_default = spec.nodes == 1
@@ -133,7 +137,6 @@ fn implied(config: &SystemConfig) -> Result<PartialSpec, Failure> {
     if start.image.is_some() || file.roles.values().any(|role| role.image.is_some()) {
         settings.on = all_backends().find(|it| it.uses_images()).map(|it| it.name().to_owned());
     }
-    // The keys are in alphabetical order, so `all` comes before the checks that override it.
     for (key, value) in &file.checks {
         let items = value.as_array().map_or(std::slice::from_ref(value), Vec::as_slice);
         for text in items.iter().flat_map(texts) {

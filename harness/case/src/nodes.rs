@@ -117,7 +117,9 @@ pub(super) fn roster(config: Option<&SystemConfig>, spec: &CaseSpec) -> Roster {
         ),
     };
     roster.is_users_system = file.is_some();
-    roster.restarts_crashed = spec.restart_crashed;
+    let checks = harness_config::checks::Checks::new(&spec.checks, true);
+    roster.restarts_crashed = spec.restart_crashed || checks.is_ok_and(|it| it.stops_on_skew);
+    roster.alternates_error_responses = spec.opening;
     roster.has_single_channel = file.is_some_and(|file| file.system.speaks.is_some());
     if let Some(SystemFile { cluster, .. }) = file {
         let unnamed = (!cluster.verify.is_empty()).then(String::new);

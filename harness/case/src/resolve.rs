@@ -142,16 +142,15 @@ impl TestCase {
     /// Its `[workload]`, if that is in use and has a model program.
     pub fn modelled_workload(&self) -> Option<&targets::external::user_workload::UserWorkload> {
         let declared = self.system.configuration?.description.workload.as_ref();
-        declared.filter(|it| {
-            !it.model.is_missing() && workloads::user_operations::are_used_by(self.workload)
-        })
+        declared
+            .filter(|it| !it.model.is_missing() && self.workload.properties().has_user_operations)
     }
 
     /// Whether hunts and minimization may leave out functions. A user's checker may need them all.
     pub fn may_omit_functions(&self) -> bool {
         let is_only_modelled = self.modelled_workload().is_some_and(|it| it.checker.is_missing());
         self.workload.has(WorkloadOption::WITHOUT.name)
-            && (is_only_modelled || !workloads::user_operations::are_used_by(self.workload))
+            && (is_only_modelled || !self.workload.properties().has_user_operations)
     }
 
     /// What the workload is asked for.
@@ -196,7 +195,7 @@ impl TestCase {
     /// What a workload with scans has to know of the run.
     fn range_options(&self) -> impl Iterator<Item = (&'static str, String)> {
         let of_file = || self.system.configuration?.description.client.get::<u32>("value-size");
-        let options = self.workload.uses_ranges().then(|| {
+        let options = self.workload.properties().has_scans.then(|| {
             let size = self.spec.value_size.map(|(_, most)| most).or_else(of_file).unwrap_or(1);
             [
                 (Settings::VALUE_BYTES_MAX, size.max(1).to_string()),
@@ -235,10 +234,29 @@ impl TestCase {
     }
 
     /// The faults of the run, as drawn from the seed, among those that the environment offers.
+    /// They follow the opening, if there is one.
     pub fn draw_plan(&self, offered: &[&'static Entry]) -> Result<Vec<PlannedFault>, Failure> {
+        let (mut plan, opening_ms) = (self.opening(), self.opening_ms());
+        let first_id = plan.len() as u32;
+        let random =
+            self.draw_random_plan(offered, self.spec.time.as_millis() as u64 - opening_ms)?;
+        plan.extend(random.into_iter().map(|planned| PlannedFault {
+            id: first_id + planned.id,
+            start_ms: opening_ms + planned.start_ms,
+            stop_ms: opening_ms + planned.stop_ms,
+            ..planned
+        }));
+        Ok(plan)
+    }
+
+    /// As [`Self::draw_plan`], without an opening and for a main phase of this length.
+    pub fn draw_random_plan(
+        &self,
+        offered: &[&'static Entry],
+        main_phase_ms: u64,
+    ) -> Result<Vec<PlannedFault>, Failure> {
         let names: Vec<String> = offered.iter().map(|entry| entry.name.to_owned()).collect();
-        let (victims, main_phase_ms) =
-            (self.roster().without_spare_members().victims(), self.spec.time.as_millis() as u64);
+        let victims = self.roster().without_spare_members().victims();
         let mut stream = self.seed.stream("fault plan");
         let mut draw = |names: &[String]| {
             plan_among(names, &victims, main_phase_ms, self.plan_options(), &mut stream)

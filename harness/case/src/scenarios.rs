@@ -119,7 +119,7 @@ impl TestCase {
     /// What this case lacks for an audit step, apart from its faults.
     pub fn lacks_for(&self, audit: Audit) -> Option<&'static str> {
         match audit {
-            _ if workloads::catalogue::runs_test_commands(self.workload) => {
+            _ if self.workload.properties().runs_test_commands => {
                 Some("Tribunal's own clients, not test commands")
             }
             Audit::Quorum { .. } if self.roster().candidates.len() < 3 => {
@@ -165,6 +165,7 @@ impl TestCase {
     pub fn needs(&self, need: Need) -> bool {
         self.faults.iter().any(|entry| entry.needs.contains(&need))
             || self.scenarios().iter().any(|scenario| scenario.needs(need))
+            || self.opening().iter().any(|planned| planned.does.needs().contains(&need))
             || self.is_exec()
             || need == Need::Disk && (self.spec.events || self.spec.crash_states.is_some())
     }

@@ -79,8 +79,9 @@ impl TestCase {
         // The read of a built-in workload is never indeterminate, so it would never be retried.
         let is_read = |f| f == "read" && self.workload.interface != Interface::Commands;
         // A repeated delete or batch could undo the writes that came in between.
-        let is_of_ranges =
-            |f| self.workload.uses_ranges() && checkers_core::ranges::FUNCTIONS.contains(&f);
+        let is_of_ranges = |f| {
+            self.workload.properties().has_scans && checkers_core::ranges::FUNCTIONS.contains(&f)
+        };
         limits
             .filter(|(f, _)| !is_of_ranges(*f))
             .filter(|(f, limit)| *limit > 0 && !is_read(*f) && self.unsafe_retry() != Some(f))
@@ -143,13 +144,13 @@ impl TestCase {
 
     /// Whether power failures spare what the nodes wrote before the workload began.
     pub fn has_durable_setup(&self) -> bool {
-        self.is_service()
+        (self.is_service() || self.spec.opening && !self.runs_in_memory())
             && !self.spec.checks.contains(&CheckSetting::Enable(FIRST_START.to_owned()))
     }
 
     /// Whether it spends real time on the default wait for duplicates.
     pub fn awaits_late_duplicates(&self) -> bool {
-        workloads::submissions::are_used_by(self.workload)
+        self.workload.properties().submits_values
             && !self.is_simulated()
             && self.checks().duplicates_within.is_none()
     }

@@ -47,7 +47,7 @@ pub(super) fn judge(
     }
     let model = claim::known(workload.interface, args.consistency.first().map(String::as_str))
         .map_err(Failure::Usage)?;
-    if workload.uses_ranges() && [EVENTUAL, "convergence"].contains(&model) {
+    if workload.properties().has_scans && [EVENTUAL, "convergence"].contains(&model) {
         let problem = "needs the final state of a stored run: check the run without flags";
         return Err(Failure::Usage(format!("--consistency {model} {problem}")));
     }

@@ -21,8 +21,8 @@ const SETTLE: Duration = Duration::from_millis(500);
 /// An exploration also records the calls of background jobs for so long after the command.
 const SETTLE_OF_EXPLORATION: Duration = Duration::from_secs(2);
 /// In `[test]`, these are meant for the file's own workload.
-const NOT_FROM_FILE: [&str; 6] =
-    ["time", "faults", "scenario", "options", "fault_interval", "fault_length"];
+const NOT_FROM_FILE: [&str; 7] =
+    ["time", "faults", "scenario", "opening", "options", "fault_interval", "fault_length"];
 
 pub(super) fn exec(flags: ExecFlags) -> ExitCode {
     if flags.exploration.explore {

@@ -279,6 +279,8 @@ impl Settings {
             return refuse(
                 "--scenario: a hunt generates its own scenarios; use `tribunal run`".into(),
             );
+        } else if given.opening == Some(true) {
+            return refuse("--opening is not supported in a hunt; use `tribunal run`".into());
         } else if given.branch.is_some() {
             return refuse("--branch is not supported in a hunt; use `tribunal run`".into());
         } else if given.antithesis.is_some() {

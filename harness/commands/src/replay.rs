@@ -211,7 +211,7 @@ fn same_again(
                 );
             }
             (Some(a), Some(_)) if old.facts.version != version && is_end_of_run(&a) => {
-                return Ok(format!("{same}; only this version ends with probes"));
+                return Ok(format!("{same}; only the probes at its end differ"));
             }
             (a, Some(b)) if left.peek().is_none() && b.starts_with(a.as_deref().unwrap_or(&[])) => {
                 return Ok(format!(
@@ -240,7 +240,7 @@ fn is_closing_record(line: &[u8]) -> bool {
 
 fn is_end_of_run(line: &[u8]) -> bool {
     serde_json::from_slice::<serde_json::Value>(line)
-        .is_ok_and(|it| it["f"] == "phase" && it["value"] == "done")
+        .is_ok_and(|it| it["f"] == "probes" || it["f"] == "phase" && it["value"] == "done")
 }
 
 /// The case of a stored run, or of a hunt's seed.

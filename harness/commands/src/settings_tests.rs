@@ -45,6 +45,7 @@ const SETTINGS: &[(&str, &str, &str)] = &[
     ("nodes", "6", ""),
     ("on", "docker", ""),
     ("op-timeout", "1ms", ""),
+    ("opening", "", "hunt"),
     ("ops-per-key", "5..9", ""),
     ("progress", "plain", "suite hunt"),
     ("rate", "11", ""),

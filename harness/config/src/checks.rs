@@ -10,9 +10,12 @@ use std::fmt;
 use std::str::FromStr;
 use std::time::Duration;
 
-pub(super) const HELP: &str = "Configure a built-in check; may be repeated
+pub(super) fn help() -> String {
+    let checks = Vec::from_iter(checkers_core::check_table::switches()).join(", ");
+    format!("Configure a built-in check; may be repeated\n\n{checks}, all{HELP}")
+}
 
-durability, convergence, crashes, integrity, progress, recovery, all
+const HELP: &str = "
     with false, findings are reported but do not fail the run
 converge-within=DURATION
     how long nodes may lag after the faults are healed [default: 30s]
@@ -24,6 +27,8 @@ majority=true
     a connected majority has to serve while the other nodes are away
 atomic-scans=true
     a scan has to read all of its keys at one instant
+stops-on-skew=true
+    a node may exit on purpose while clocks are skewed, and is then restarted
 audit=false
     send no requests that only collect evidence, such as the baseline
 first-start=false
@@ -39,11 +44,13 @@ log-pattern=REGEX
 pub const FACT: &str = "checks";
 
 /// The checks that can be turned off.
-const NAMES: [&str; 7] =
-    ["durability", "convergence", "crashes", "integrity", "progress", "recovery", "audit"];
+fn switches() -> impl Iterator<Item = &'static str> + Clone {
+    checkers_core::check_table::switches().chain([checkers::audit::CHECKER])
+}
 
-const OTHER_KEYS: [&str; 11] = [
+const OTHER_KEYS: [&str; 12] = [
     "all",
+    STOPS_ON_SKEW,
     ATOMIC_SCANS,
     MAJORITY,
     FIRST_START,
@@ -58,6 +65,9 @@ const OTHER_KEYS: [&str; 11] = [
 
 /// Whether a system has to recover from a crash during its first start.
 pub const FIRST_START: &str = "first-start";
+
+/// Whether a node exits on purpose when it finds the clocks too far apart.
+const STOPS_ON_SKEW: &str = "stops-on-skew";
 
 /// Released files have this key. It has no effect: a lost exit status never fails a run.
 const CHILD_EXITS: &str = "child-exits";
@@ -113,8 +123,8 @@ impl FromStr for CheckSetting {
             ("recover-within", value) => duration(value).map(Self::RecoverWithin),
             (LOG_PATTERN, value) => compile(value).map(|_| Self::LogPattern(value.to_owned())),
             (IGNORE_PANIC, value) => compile(value).map(|_| Self::IgnorePanic(value.to_owned())),
-            (key, _) if !OTHER_KEYS.contains(&key) && !NAMES.contains(&key) => {
-                let known = NAMES.into_iter().chain(OTHER_KEYS);
+            (key, _) if !OTHER_KEYS.contains(&key) && switches().all(|it| it != key) => {
+                let known = switches().chain(OTHER_KEYS);
                 Err(suggest::unknown("key", key, known, "tribunal run --help"))
             }
             (key, "true") => Ok(Self::Enable(key.to_owned())),
@@ -147,6 +157,7 @@ pub struct Checks {
     /// Nothing leaves it to the system.
     pub claims_majority: Option<bool>,
     pub claims_atomic_scans: bool,
+    pub stops_on_skew: bool,
     pub converge_within: Duration,
     pub duplicates_within: Option<Duration>,
     pub recover_within: Option<Duration>,
@@ -161,6 +172,7 @@ impl Default for Checks {
             relaxed,
             claims_majority: None,
             claims_atomic_scans: false,
+            stops_on_skew: false,
             converge_within: CONVERGE_WITHIN,
             duplicates_within: None,
             recover_within: None,
@@ -171,11 +183,18 @@ impl Default for Checks {
 }
 
 impl Checks {
-    /// Of two settings of one check, the later one counts.
+    /// A setting that names a check wins over one that only implies it. Of two equally specific
+    /// settings, the later one counts.
     pub fn new(settings: &[CheckSetting], promises_durability: bool) -> Result<Self, ChecksError> {
         let mut checks = Self::default();
         checks.relaxed.extend((!promises_durability).then_some("durability"));
-        settings.iter().try_for_each(|setting| checks.apply(setting))?;
+        let mut settings = Vec::from_iter(settings);
+        settings.sort_by_key(|setting| match setting {
+            CheckSetting::Enable(key) | CheckSetting::Disable(key) if key == "all" => 0,
+            CheckSetting::Enable(key) | CheckSetting::Disable(key) if key == "progress" => 1,
+            _ => 2,
+        });
+        settings.into_iter().try_for_each(|setting| checks.apply(setting))?;
         for (key, is_set, check) in [
             (LOG_PATTERN, !checks.log_patterns.is_empty(), "crashes"),
             ("recover-within", checks.recover_within.is_some(), "progress"),
@@ -189,7 +208,7 @@ impl Checks {
 
     /// Every check relaxed.
     pub fn none() -> Self {
-        Self { relaxed: NAMES.to_vec(), converge_within: Duration::ZERO, ..Self::default() }
+        Self { relaxed: switches().collect(), converge_within: Duration::ZERO, ..Self::default() }
     }
 
     pub fn enforces(&self, check: &str) -> bool {
@@ -198,7 +217,7 @@ impl Checks {
 
     /// The names of the enforced checks, for a run's facts.
     pub fn describe(&self) -> String {
-        let enforced: Vec<&str> = NAMES.into_iter().filter(|name| self.enforces(name)).collect();
+        let enforced: Vec<&str> = switches().filter(|name| self.enforces(name)).collect();
         if enforced.is_empty() { "none".to_owned() } else { enforced.join(", ") }
     }
 
@@ -221,13 +240,14 @@ impl Checks {
                 if key == ATOMIC_SCANS {
                     self.claims_atomic_scans = is_on;
                 }
+                if key == STOPS_ON_SKEW {
+                    self.stops_on_skew = is_on;
+                }
                 // A system that need not make progress need not recover either.
                 let is_meant = |name: &&str| {
                     key == "all" || key == *name || (key, *name) == ("progress", "recovery")
                 };
-                for name in
-                    NAMES.into_iter().chain([FIRST_START, FIXTURE_RECOVERY]).filter(is_meant)
-                {
+                for name in switches().chain([FIRST_START, FIXTURE_RECOVERY]).filter(is_meant) {
                     self.relaxed.retain(|relaxed| *relaxed != name);
                     self.relaxed.extend((!is_on).then_some(name));
                 }
@@ -243,5 +263,33 @@ fn compile(pattern: &str) -> Result<Regex, String> {
     match regex.is_match(b"") && regex.is_match(b"x") {
         true => Err("this pattern matches every line".to_owned()),
         false => Ok(regex),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{CheckSetting, Checks, MAJORITY, switches};
+
+    #[test]
+    fn an_explicit_switch_holds_under_every_order_and_combination_of_the_others() {
+        let keys = || switches().chain([MAJORITY, "all"]);
+        let settings = Vec::from_iter(keys().flat_map(|key| [(key, true), (key, false)]));
+        let parse = |(key, is_on): (&str, bool)| format!("{key}={is_on}").parse::<CheckSetting>();
+        for &(key, is_on) in settings.iter().filter(|it| it.0 != "all") {
+            let others = || settings.iter().copied().filter(move |it| it.0 != key);
+            for (first, second) in others().flat_map(|one| others().map(move |it| (one, it))) {
+                for position in 0..3 {
+                    let mut all = vec![first, second];
+                    all.insert(position, (key, is_on));
+                    let parsed = Vec::from_iter(all.iter().map(|it| parse(*it).unwrap()));
+                    let checks = Checks::new(&parsed, true).unwrap();
+                    let result = match key {
+                        MAJORITY => checks.claims_majority,
+                        _ => Some(checks.enforces(key)),
+                    };
+                    assert_eq!(result, Some(is_on), "{key} in {all:?}");
+                }
+            }
+        }
     }
 }

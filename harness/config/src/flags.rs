@@ -107,6 +107,8 @@ impl PartialSpec {
                 typed.events = Some(true);
             } else if option == "mark-values=on" {
                 typed.mark_values = Some(true);
+            } else if option == "opening=on" {
+                typed.opening = Some(true);
             } else if option == "coverage=on" {
                 typed.coverage = Some(true);
             } else if option == "restart-crashed=on" {
@@ -124,6 +126,7 @@ impl PartialSpec {
         self.crash_states.take_if(|count| count.is_none());
         self.events.take_if(|records| !*records);
         self.mark_values.take_if(|marks| !*marks);
+        self.opening.take_if(|opens| !*opens);
         self.coverage.take_if(|records| !*records);
         self.restart_crashed.take_if(|restarts| !*restarts);
         Ok(self.over(typed))
@@ -195,6 +198,7 @@ impl CaseSpec {
             ("on", each([&self.on])),
             ("faults", vec![self.faults.join(",")]),
             ("scenario", each(&self.scenario)),
+            ("opening", switch(self.opening)),
             ("disk-model", each(self.disk_model)),
             ("crash-states", each(self.crash_states)),
             ("seed", each(self.seed)),

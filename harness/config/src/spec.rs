@@ -88,6 +88,11 @@ settings! {
     /// new leader; heal", or a file that contains them
     #[arg(long, value_name = "STEPS|FILE", overrides_with = "scenario", help_heading = "Faults")]
     scenario: Option<String>,
+    /// Begin with a power failure of all nodes, and then isolate and pause the leader or else each
+    /// node, as far as the system and the other faults allow
+    #[arg(long, help_heading = "Faults")]
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    opening: bool,
     /// What survives a power failure: ext4, posix or bytes, each harsher than the one before
     /// [default: ext4]
     #[arg(long, value_name = "MODEL", help_heading = "Faults")]
@@ -217,7 +222,7 @@ settings! {
     #[serde(skip_serializing_if = "Vec::is_empty")]
     branch: Vec<Branch>,
     /// Configure a built-in check; may be repeated
-    #[arg(long = "check", value_name = "KEY=VALUE", long_help = checks::HELP)]
+    #[arg(long = "check", value_name = "KEY=VALUE", long_help = checks::help())]
     #[arg(help_heading = "Checking")]
     checks: Vec<CheckSetting>,
     /// Exit with code 2 if a valid run has warnings, such as dropped or shortened faults

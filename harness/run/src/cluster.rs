@@ -154,7 +154,9 @@ pub fn start_with(
             start_nodes(&mut environment, true)
         })?;
     }
-    super::runner::disks::sync_setup(case, &mut environment)?;
+    if needs(Need::Disk) || case.is_service() {
+        super::runner::disks::sync_setup(case, &mut environment)?;
+    }
     for (step, function) in case.scenarios().iter().flat_map(nemesis::scenario::Scenario::functions)
     {
         let refuse = |error| Failure::SetUp(harmless_sentence(&format!("`{step}`: {error}")));
@@ -225,7 +227,15 @@ pub fn on_fresh_keys(
     interface: Interface,
     deployment: &dyn Deployment,
 ) -> Vec<AnyClient> {
-    if !deployment.may_hold_earlier_data() {
+    on_fresh_keys_if(deployment.may_hold_earlier_data(), clients, interface)
+}
+
+pub(crate) fn on_fresh_keys_if(
+    has_earlier_data: bool,
+    clients: Vec<AnyClient>,
+    interface: Interface,
+) -> Vec<AnyClient> {
+    if !has_earlier_data {
         return clients;
     }
     let first = *crate::test_data::FIRST_KEY;

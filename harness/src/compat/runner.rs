@@ -74,6 +74,8 @@ impl<C: Client> Conductor<'_, C> {
             case,
             scheduler,
             clients,
+            new_clients: None,
+            children: None,
             recorder,
             reports,
             nemesis,

@@ -167,7 +167,7 @@ fn the_table_of_exits_is_that_of_the_check() {
         format!("| {} | {result} |\n", rule.condition)
     });
     assert_generated(
-        "reference/crashes.md",
+        "reference/recovery.md",
         &format!("\n| if | then |\n|---|---|\n{}", String::from_iter(rows)),
     );
 }

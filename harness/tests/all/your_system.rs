@@ -256,7 +256,7 @@ fn a_mistake_in_a_description_is_shown_where_it_stands() {
         ("[client.read]", "[client.raed]", "unknown field `raed`"),
         ("{key}", "{kye}", "{kye}"),
         ("name  = \"kv\"", "name  = \"k/v\"", "it is used in directory names"),
-        ("time   =", "tiem   =", "did you mean \"time\"?"),
+        ("time    =", "tiem   =", "did you mean \"time\"?"),
         ("http://{ip}", "ftp://{ip}", "expected http://... or https://..."),
         ("http://{ip}", "https://{ip}", "https needs ca"),
         ("nodes = 3", "nodes = 30", "30"),

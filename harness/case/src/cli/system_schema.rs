@@ -288,14 +288,14 @@ impl Types {
 
     fn checks(&self) -> Value {
         let Self { text, switch, command, .. } = self;
-        let switches =
-            ["all", "durability", "convergence", "crashes", "integrity", "progress", "recovery"];
+        let switches = ["all"].into_iter().chain(checkers_core::check_table::switches());
         let switches =
             switches.map(|name| (name, switch, "If false, findings do not fail the run"));
         let others = [
             ("audit", switch, "If false, no requests are sent only to collect evidence"),
             ("majority", switch, "If true, a connected majority of the nodes has to serve"),
             ("atomic-scans", switch, "If true, a scan has to read its keys at one instant"),
+            ("stops-on-skew", switch, "If true, a node may exit on purpose under clock skew"),
             ("first-start", switch, "If false, crash states leave out the first start"),
             ("child-exits", switch, "Has no effect: a lost exit status is listed as not tested"),
             ("fixture-recovery", switch, "If false, an explored test may need new fixtures"),
@@ -305,7 +305,7 @@ impl Types {
             ("log-pattern", command, "Regular expressions for log lines that fail the run"),
             ("ignore-panic", command, "Logged panics that match are accepted"),
         ];
-        table(&[&switches[..], &others].concat())
+        table(&Vec::from_iter(switches.chain(others)))
     }
 }
 

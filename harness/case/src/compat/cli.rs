@@ -354,6 +354,7 @@ impl RunArgs {
         spec.options.extend(spec.scenario.map(|steps| format!("scenario={steps}")));
         spec.options.extend(spec.events.then(|| "events=on".to_owned()));
         spec.options.extend(spec.mark_values.then(|| "mark-values=on".to_owned()));
+        spec.options.extend(spec.opening.then(|| "opening=on".to_owned()));
         spec.options.extend(spec.coverage.then(|| "coverage=on".to_owned()));
         spec.options.extend(spec.restart_crashed.then(|| "restart-crashed=on".to_owned()));
         let services =

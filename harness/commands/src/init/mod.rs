@@ -100,9 +100,10 @@ fn test_table(has_several_nodes: bool) -> String {
 
 # Default flags for `tribunal run`; the command line overrides them.
 [test]
-faults = [{partition}"kill", "pause", "clock"]
-time   = "60s"
-rate   = 500
+opening = true  # begin with a power failure, and then isolate and pause the leader or each node
+faults  = [{partition}"kill", "pause", "clock"]
+time    = "60s"
+rate    = 500
 "#
     )
 }

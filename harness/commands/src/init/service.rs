@@ -31,7 +31,8 @@ pub(super) fn test_tables(args: &InitArgs, port: &str, node: &str, listing: &str
     };
     format!(
         "{}\n# Prints the value of each effect on a line of its own.\n[effects]\non     = {}\n\
-         run    = {}\nexpect = \"exactly-once\"  # or at-least-once, at-most-once, in-order\n",
+         run    = {}\nexpect = \"exactly-once\"  # or at-least-once, at-most-once, in-order\n\n\
+         [test]\nopening = true\n",
         client.replace(DEFAULT_PORT, port),
         quoted(node),
         quoted(listing)

@@ -19,7 +19,9 @@ const PAUSE: Duration = Duration::from_millis(250);
 /// The value that is submitted to the first node, if the workload submits values.
 pub(super) fn first_value(case: &TestCase, deployment: &dyn Deployment) -> Option<i64> {
     let usual = submissions::first_value(&case.settings(), case.seed).ok()?;
-    submissions::are_used_by(case.workload)
+    case.workload
+        .properties()
+        .submits_values
         .then(|| if deployment.may_hold_earlier_data() { *FIRST_KEY } else { usual })
 }
 

@@ -11,6 +11,7 @@ pub fn describe(reasons: impl IntoIterator<Item = Reason>) -> String {
     let describe_one = |reason: Reason| {
         Some(format!("   remedy  {}\n   manual  {REFERENCE}#{}\n", reason.remedy()?, reason.code()))
     };
-    let text = String::from_iter(BTreeSet::from_iter(reasons).into_iter().filter_map(describe_one));
+    let reasons = BTreeSet::from_iter(reasons.into_iter().map(Reason::reported));
+    let text = String::from_iter(reasons.into_iter().filter_map(describe_one));
     if text.is_empty() { format!("   manual  {GUIDE}\n") } else { text }
 }

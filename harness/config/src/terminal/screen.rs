@@ -230,7 +230,9 @@ fn closing_with(
     }
     let _ = writeln!(text, "{}\n", headline(verdict, judgements));
     if let Verdict::Unknown { .. } = verdict {
-        let reasons = judgements.iter().flat_map(Judgement::reasons);
+        // The other reasons usually follow from the decisive one, and their remedies would mislead.
+        let reasons = checkers_core::verdict::unknown_reasons(judgements);
+        let reasons = reasons.into_iter().find(|reason| reason.remedy().is_some());
         // The other reasons of an incomplete run follow from that one.
         text += &match judgements.iter().any(is_cut_short) {
             true => super::remedies::describe([Reason::IncompleteRun]),

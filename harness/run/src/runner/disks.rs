@@ -70,8 +70,8 @@ pub(crate) fn configure(
     Ok(())
 }
 
-/// Makes the setup of a service durable. Test fixtures often create their databases without
-/// syncing, and a power failure at that moment says nothing about the service.
+/// Makes the setup durable, for a service or before an opening. Test fixtures often create their
+/// databases without syncing, and a power failure at that moment says nothing about the system.
 pub(crate) fn sync_setup(
     case: &TestCase,
     environment: &mut dyn Environment,

@@ -208,6 +208,13 @@ impl<C: Client> Driver<C> {
         }
     }
 
+    /// To be called while every thread is idle.
+    pub(super) fn replace_clients(&mut self, first: usize, clients: Vec<C>) {
+        for (old, new) in self.clients.iter_mut().zip(clients).skip(first) {
+            *old = Some(new);
+        }
+    }
+
     /// Whether what was recorded ends the run, however it would go on.
     pub fn is_over(&self) -> bool {
         self.recorder.is_over()

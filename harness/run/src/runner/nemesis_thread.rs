@@ -64,7 +64,6 @@ struct Signals {
     is_ended: AtomicBool,
     is_near_fault: AtomicBool,
     needs_more_time: AtomicBool,
-    is_in_outage: AtomicBool,
     is_auditing: AtomicBool,
     awaits_service: AtomicBool,
     is_behind_schedule: AtomicBool,
@@ -123,11 +122,6 @@ impl NemesisThread {
     /// See [`Engine::is_near_fault`].
     pub(super) fn is_near_fault(&self) -> bool {
         self.signals.is_near_fault.load(Ordering::Relaxed)
-    }
-
-    /// See [`Engine::set_outage`].
-    pub(super) fn set_outage(&self, is_in_outage: bool) {
-        self.signals.is_in_outage.store(is_in_outage, Ordering::Relaxed);
     }
 
     pub(super) fn needs_overtime(&self, overtime: Overtime) -> bool {
@@ -293,7 +287,6 @@ fn follow<E: Environment>(
         let Some(start) = main_start else {
             continue;
         };
-        engine.set_outage(signals.is_in_outage.load(Ordering::Relaxed));
         if let Some(report) = *signals.service.lock().unwrap_or_else(PoisonError::into_inner) {
             engine.report_service(report);
         }

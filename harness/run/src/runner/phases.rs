@@ -1,5 +1,6 @@
 //! The phases of a run, over a driver that is real or simulated.
 
+use super::child_errors::ChildErrors;
 use super::every_node::EveryNode;
 use super::final_queries::{FinalQueries, RedeliveryTrigger};
 use super::first_queries::FirstQueries;
@@ -18,10 +19,16 @@ use checkers_core::service::Record;
 use harness_case::TestCase;
 use nemesis::engine::WorkerActivity;
 use std::time::Duration;
+use targets_core::child_exits::ChildExit;
 use targets_core::inspection::{CommandResult, Query};
+use targets_core::links::NodeId;
 
-/// How much longer the main phase may last for kinds of faults that have not had their turn.
-const UNTRIED_FAULTS_OVERTIME: Duration = Duration::from_secs(30);
+/// How much longer the main phase may last for kinds of faults that have not had their turn. Each
+/// of them may first have to wait for a slow system to recover.
+const UNTRIED_FAULTS_OVERTIME: Duration = Duration::from_secs(120);
+
+/// How often a run that watches for a crash loop looks whether that is already decided.
+const EXIT_POLL_INTERVAL: Duration = Duration::from_secs(5);
 
 /// Why the main phase lasts longer than planned.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -70,6 +77,12 @@ pub(super) trait PhaseDriver {
 
     fn replace_workers(&mut self);
 
+    /// Closes the connections of the clients from this one on. All are idle.
+    fn replace_clients(&mut self, first: u32);
+
+    /// The error exits of permanent child processes since the last call, with their times.
+    fn take_child_errors(&mut self) -> Vec<(u64, NodeId, ChildExit)>;
+
     async fn take_worker_activity(&mut self) -> WorkerActivity;
 }
 
@@ -79,7 +92,7 @@ pub(super) async fn run_phases(
     driver: &mut impl PhaseDriver,
     mut first: FirstQueries,
 ) -> bool {
-    let mut run = Run { case, driver };
+    let mut run = Run { case, driver, child_errors: ChildErrors::new(case) };
     run.prepare(&mut first).await;
     run.run_main_phase(&first).await;
     run.heal_and_audit(first).await.is_ok()
@@ -91,6 +104,7 @@ struct CutShort;
 struct Run<'a, D> {
     case: &'a TestCase,
     driver: &'a mut D,
+    child_errors: ChildErrors,
 }
 
 impl<D: PhaseDriver> Run<'_, D> {
@@ -116,6 +130,7 @@ impl<D: PhaseDriver> Run<'_, D> {
             self.recorder().note(now_ns, &Note::Reached { node, place: LEFT_CLUSTER.to_owned() });
         }
         self.record(self.case.supervised(&Default::default()));
+        self.record(self.case.checks().stops_on_skew.then_some(crashes::StopsOnSkew {}));
     }
 
     async fn run_main_phase(&mut self, first: &FirstQueries) {
@@ -247,6 +262,14 @@ impl<D: PhaseDriver> Run<'_, D> {
 
     async fn run_probes(&mut self, mut prober: Prober) {
         self.driver.show_progress("probes");
+        // An open connection would hide a node that accepts no new ones, but closing them all would
+        // cure one that lacks descriptors. The last client sends the repeated operations.
+        let repeats_operations = self.case.workload.properties().data_model.is_some();
+        self.driver.replace_clients(if repeats_operations {
+            self.case.spec.clients - 1
+        } else {
+            0
+        });
         while !self.driver.is_stopped() {
             match prober.next(self.driver.now_ns(), self.scheduler()) {
                 Some(ProbeStep::Operate) => self.driver.operate().await,
@@ -265,11 +288,15 @@ impl<D: PhaseDriver> Run<'_, D> {
     }
 
     async fn watch_for_repeated_exits(&mut self) {
-        while let Some(left_ns @ 1..) =
-            crashes::watched_until_ns(self.history()).checked_sub(self.driver.now_ns())
-            && !self.driver.is_stopped()
-        {
-            self.driver.wait(Duration::from_nanos(left_ns)).await;
+        while !self.driver.is_stopped() {
+            for (time_ns, node, exit) in self.driver.take_child_errors() {
+                let (_, recorder) = self.driver.parts();
+                let record = self.child_errors.record_of(recorder.history(), time_ns, node, &exit);
+                self.record(record);
+            }
+            let until_ns = crashes::watched_until_ns(self.history());
+            let Some(left_ns @ 1..) = until_ns.checked_sub(self.driver.now_ns()) else { return };
+            self.driver.wait(Duration::from_nanos(left_ns).min(EXIT_POLL_INTERVAL)).await;
         }
     }
 

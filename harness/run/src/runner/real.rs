@@ -6,7 +6,6 @@ use super::driver::{self, Driver, RunClock};
 use super::first_queries::FirstQueries;
 use super::interrupt::Interrupts;
 use super::nemesis_thread::NemesisThread;
-use super::outage_watch::OutageWatch;
 use super::phases::{Overtime, PhaseDriver, run_phases};
 use super::recorder::Recorder;
 use super::retries::Retries;
@@ -19,18 +18,26 @@ use harness_config::terminal::progress::Progress;
 use nemesis::engine::WorkerActivity;
 use std::sync::mpsc::TryRecvError;
 use std::time::Duration;
+use targets_core::child_exits::ChildExit;
 use targets_core::client::Client;
 use targets_core::inspection::{CommandResult, Query, StartQuery};
+use targets_core::links::NodeId;
+use targets_linux::child_watch::ChildWatch;
 use tokio::sync::mpsc::UnboundedReceiver;
 
 /// How often another thread is asked whether it has finished.
 const POLL_INTERVAL: Duration = Duration::from_millis(10);
+
+type NewClients<'a, C> = dyn Fn() -> Result<Vec<C>, String> + Sync + 'a;
 
 /// What the driver thread needs.
 pub struct RealRun<'a, C> {
     pub case: &'a TestCase,
     pub scheduler: Scheduler,
     pub clients: Vec<C>,
+    /// Creates as many again, without connections.
+    pub new_clients: Option<&'a NewClients<'a, C>>,
+    pub children: Option<ChildWatch>,
     pub recorder: Recorder,
     pub reports: UnboundedReceiver<driver::NemesisReport>,
     pub nemesis: &'a NemesisThread,
@@ -62,7 +69,8 @@ impl<C: Client> RealRun<'_, C> {
             session,
             clock,
             main_ns: 0,
-            outages: OutageWatch::default(),
+            new_clients: self.new_clients,
+            children: self.children,
             service: ServiceWatch::new(case),
             is_healed: false,
         };
@@ -91,7 +99,8 @@ struct RealDriver<'a, C> {
     clock: RunClock,
     /// When the main phase began.
     main_ns: u64,
-    outages: OutageWatch,
+    new_clients: Option<&'a NewClients<'a, C>>,
+    children: Option<ChildWatch>,
     service: ServiceWatch,
     is_healed: bool,
 }
@@ -163,7 +172,6 @@ impl<C: Client> PhaseDriver for RealDriver<'_, C> {
     async fn operate_under_faults(&mut self, overtime: Option<Overtime>) {
         let Self { case, nemesis, clock, main_ns, .. } = *self;
         let observe = |recorder: &Recorder, now_ns| {
-            nemesis.set_outage(self.outages.observe(recorder.counts(), now_ns));
             if nemesis.awaits_service() {
                 nemesis.report_service(self.service.report(recorder.history(), main_ns));
             }
@@ -210,6 +218,19 @@ impl<C: Client> PhaseDriver for RealDriver<'_, C> {
 
     fn replace_workers(&mut self) {
         self.nemesis.replace_workers();
+    }
+
+    fn replace_clients(&mut self, first: u32) {
+        // The same settings have worked once. Should they fail now, the old clients still probe.
+        if let Some(Ok(clients)) = self.new_clients.map(|create| create()) {
+            self.driver.replace_clients(first as usize, clients);
+        }
+    }
+
+    fn take_child_errors(&mut self) -> Vec<(u64, NodeId, ChildExit)> {
+        let errors = self.children.iter().flat_map(ChildWatch::take_permanent_errors);
+        let (now_ns, now_us) = (self.now_ns(), jiff::Timestamp::now().as_microsecond());
+        errors.map(|(node, exit)| (exit.time_in_run_ns(now_ns, now_us), node, exit)).collect()
     }
 
     async fn take_worker_activity(&mut self) -> WorkerActivity {

@@ -130,11 +130,7 @@ impl FirstTurns {
             && case.checks().enforces(checkers::audit::CHECKER)
             && ["mixed", "random"].contains(&case.spec.ask.as_str())
             && crate::verdict::run_checks::CURRENT_READS.contains(&case.claim)
-            && !matches!(
-                case.workload.interface,
-                Interface::Lock | Interface::Topic | Interface::Commands
-            )
-            && !case.workload.uses_revisions();
+            && !case.workload.properties().has_sessions;
         Self { nodes: if is_free { case.client_nodes() } else { 0 }, asked: BTreeMap::new() }
     }
 

@@ -435,6 +435,24 @@ impl PhaseDriver for Stage<'_> {
         self.poll();
     }
 
+    fn replace_clients(&mut self, first: u32) {
+        if let Some(servers) = self.engine.environment_mut().servers() {
+            servers.replace_clients_from(first);
+        }
+    }
+
+    fn take_child_errors(&mut self) -> Vec<(u64, NodeId, targets_core::child_exits::ChildExit)> {
+        let (now_ns, world) = (self.now_ns(), self.engine.environment_mut());
+        let now_us = ProgramOutput::unix_us(world.now_ns());
+        let errors =
+            world.servers().map(targets_core::sim::SimulatedServers::take_permanent_errors);
+        errors
+            .into_iter()
+            .flatten()
+            .map(|(node, exit)| (exit.time_in_run_ns(now_ns, now_us), node, exit))
+            .collect()
+    }
+
     async fn take_worker_activity(&mut self) -> WorkerActivity {
         self.engine.take_worker_activity()
     }

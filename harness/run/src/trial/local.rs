@@ -42,6 +42,9 @@ use targets_linux::cluster::{ClientsNetwork, Deployment, recording_time_ns};
 /// machine both take milliseconds; on a busy one a shorter wait would call what is healed broken.
 const HEALED_WITHIN: Duration = Duration::from_secs(20);
 
+/// So many operations have to succeed between faults, or those of a quarter second at a low rate.
+const WORK_MAX: u64 = 50;
+
 /// Brings the cluster up, carries the run out, and takes the cluster down again. Also gives the
 /// warnings that the history does not show, and the trace of markers. The data stays.
 pub(super) fn take_place(
@@ -68,6 +71,7 @@ pub(super) fn take_place(
             || case.is_exec()
             || need == Need::Disk && watches_files
     };
+    let has_disks = needs(Need::Disk);
     let interrupted = || interrupts.interrupted();
     let assertions = super::assertions::start(case, run)?;
     let search = LogSearch::start(run.file("nodes"), case.spec.nodes, &case.checks());
@@ -104,7 +108,7 @@ pub(super) fn take_place(
     }
     // The times of scripted operations fit the plan as it is.
     if case.operations.is_none() {
-        engine.adapt(adaptation(case, site));
+        engine.adapt(adaptation(case, site, has_disks));
     }
 
     let (sender, reports) = tokio::sync::mpsc::unbounded_channel();
@@ -135,16 +139,20 @@ pub(super) fn take_place(
         log: &log,
         tap: None,
     };
-    let clients = match case.is_exec() {
-        true => Ok(Vec::new()),
-        false => case.target.system.followers(&seat, &book, case.spec.clients),
+    let (interface, has_earlier_data) = (seat.interface, deployment.may_hold_earlier_data());
+    let new_clients = || {
+        let clients = case.target.system.followers(&seat, &book, case.spec.clients)?;
+        Ok(cluster::on_fresh_keys_if(has_earlier_data, clients, interface))
     };
     let clients =
-        cluster::on_fresh_keys(clients.map_err(Failure::SetUp)?, seat.interface, deployment);
+        if case.is_exec() { Vec::new() } else { new_clients().map_err(Failure::SetUp)? };
     let conductor = RealRun {
         case,
         scheduler: Scheduler::for_case(case)?,
         clients,
+        // A bundled system may recognize repeated requests by the numbers of its clients.
+        new_clients: case.target.system.is_a_program().then_some(&new_clients),
+        children: children.clone(),
         recorder: Recorder::new(history, case.spec.nodes)
             .watched(Watch::with_crashes(case, &case.plan)),
         reports,
@@ -265,7 +273,7 @@ fn in_network<T: Send>(
     })
 }
 
-fn adaptation(case: &TestCase, site: &Site) -> Adaptation {
+fn adaptation(case: &TestCase, site: &Site, has_disks: bool) -> Adaptation {
     let (args, mut adaptation) = (&case.spec, Adaptation::default());
     adaptation.offered.clone_from(&case.faults);
     adaptation.offered.retain(|entry| site.why_not(entry).is_none());
@@ -273,5 +281,16 @@ fn adaptation(case: &TestCase, site: &Site) -> Adaptation {
     adaptation.main_phase_ms = args.time.as_millis() as u64;
     adaptation.has_fixed_rhythm =
         args.fault_interval.or(args.fault_length).is_some() || case.is_exec();
+    let is_paced = args.fault_interval.is_none()
+        && !case.is_exec()
+        && !case.workload.properties().runs_test_commands;
+    if is_paced {
+        let rate = args.idle_rate.or(Some(case.rate_per_s()).filter(|rate| *rate > 0));
+        adaptation.work_between_faults =
+            Some(rate.map_or(WORK_MAX, |rate| (u64::from(rate) / 4).clamp(1, WORK_MAX)));
+    }
+    adaptation.opening_ms = case.opening_ms();
+    // The first election and the first clients write files after the nodes are ready.
+    adaptation.syncs_at_start = args.opening && case.has_durable_setup() && has_disks;
     adaptation
 }

@@ -90,10 +90,18 @@ pub fn run_test(case: &TestCase, run: &RunDir, site: &Site) -> Result<Ending, Fa
         let text = format!("--faults {claims} is not available: {why}\n{hint}");
         return Err(Failure::SetUp(text));
     }
-    let plan = crate::verdict::fault_coverage::plan_with_named_faults(case, &offered)?;
+    let mut plan = crate::verdict::fault_coverage::plan_with_named_faults(case, &offered)?;
+    let unsupported =
+        plan.extract_if(.., |it| fault(&it.fault).is_some_and(|it| !is_supported(it)));
+    let of_opening = by_reason(unsupported.filter_map(|it| fault(&it.fault)), site);
     let case = TestCase { plan, ..case.clone() };
     let mut warnings = warnings::of_site(site, &missing);
     warnings.append(of_leaders);
+    for (why, mut names) in of_opening {
+        names.dedup();
+        warnings
+            .not_tested(Reason::Unsupported, [harness_case::backends::not_injected(&why, &names)]);
+    }
     warnings::add_ignored_settings(&mut warnings, &case);
     warnings::add_planned_lengths(&mut warnings, &case);
     let trial = Trial {
@@ -241,6 +249,7 @@ impl Trial<'_> {
         later.append(markers::analyze(case, run, &recorded.history, &judged, markers.as_ref()));
         later.note(Reason::KeptData, data.conclude(&judged.verdict));
         later.not_tested(Reason::EnvironmentLimit, warnings::missed_syncs(&judged.verdict, run));
+        later.not_tested(Reason::NotInjected, warnings::untested_syncing(case, &judged.judgements));
         super::runner::disks::conclude(case, run, &judged.verdict, &mut later);
         later.not_tested(
             Reason::EnvironmentLimit,

@@ -1,6 +1,6 @@
 //! The few lines with which a valid run ends, unless `--verbose` is given.
 
-use crate::verdict::checks::NOT_ENFORCED;
+use crate::verdict::checks::{NOT_ENFORCED, SYNCING};
 use crate::verdict::judge::HistoryVerdict;
 use checkers_core::history::History;
 use checkers_core::reason::Reason;
@@ -83,8 +83,10 @@ fn check_rows(judgements: &[Judgement]) -> Vec<(&'static str, String)> {
             others.push(("ignored", format!("{check}, which is turned off: {finding}")));
         } else if let Some(why) = judgement.why_skipped() {
             others.push(("skipped", format!("{check}: {}", harmless_sentence(why))));
+        } else if judgement.figures.iter().any(|it| it.0 == SYNCING) {
+            passed.push(format!("{check} (syncing not tested)"));
         } else {
-            passed.push(check);
+            passed.push(check.to_owned());
         }
     }
     [vec![("passed", passed.join(", "))], others].concat()

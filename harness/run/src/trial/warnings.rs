@@ -6,6 +6,7 @@
 
 use super::{assertions, by_reason, planned_names};
 use crate::runner::Recorded;
+use crate::verdict::checks::SYNCING;
 use crate::verdict::fault_coverage::FaultCoverage;
 use crate::verdict::records::ModelResult;
 use crate::verdict::watch::Watch;
@@ -16,7 +17,7 @@ use checkers_core::history::model::{Exit, FaultSpan};
 use checkers_core::reason::Reason;
 use checkers_core::service::Record;
 use checkers_core::service::listing::Listing;
-use checkers_core::verdict::Verdict;
+use checkers_core::verdict::{Judgement, Verdict};
 use harness_case::backends::{Nodes, Site, not_injected};
 use harness_case::{TestCase, last_value};
 use harness_config::exit::Failure;
@@ -68,6 +69,7 @@ pub(super) fn of_setup(case: &TestCase, site: &Site) -> Warnings {
     }
     let spared = "power failures spare the setup; to test it too: --check first-start=true";
     let loses_power = case.faults.iter().any(|it| it.needs.contains(&Need::Disk))
+        || case.plan.iter().any(|it| it.does.needs().contains(&Need::Disk))
         || case.scenarios().iter().any(|it| it.needs(Need::Disk));
     found.not_tested(
         Reason::EnvironmentLimit,
@@ -152,6 +154,16 @@ fn describe_true_deadlines(calls: &str) -> String {
          they end early or late by the amount of the skew (see \
          docs/reference/faults.md#clocks-of-real-processes)"
     )
+}
+
+/// What a pass of `durability` does not say.
+pub(super) fn untested_syncing(case: &TestCase, judgements: &[Judgement]) -> Option<String> {
+    let has_figure = |it: &Judgement| it.figures.iter().any(|(name, _)| name == SYNCING);
+    let remedy = if case.spec.opening { "" } else { "; add --opening, or `power` to --faults" };
+    judgements
+        .iter()
+        .any(|it| it.word() == "valid" && has_figure(it))
+        .then(|| format!("whether writes are synced, because the run had no power failure{remedy}"))
 }
 
 /// A limit of the disks that may be the cause of a violation.
@@ -289,6 +301,13 @@ pub(super) fn of_history(
     });
     let what = "functions that were too rare to confirm their recovery";
     found.not_tested(Reason::TooFewOperations, tally(what, &Vec::from_iter(functions)));
+    let uncompared = Vec::from_iter(Probes::all_in(history).flat_map(|(_, it)| it.uncompared));
+    let text = format!(
+        "whether these functions fail more often after the faults, because too few of them \
+         succeeded before: {}",
+        uncompared.join(", ")
+    );
+    found.not_tested(Reason::TooFewOperations, (!uncompared.is_empty()).then_some(text));
     let listing = Listing::all_in(history).last();
     let what = "values that stayed in the broker until the workers were restarted";
     let redelivered = listing.and_then(|(_, it)| it.after_restart);
@@ -311,12 +330,15 @@ fn add_incidents(found: &mut Warnings, case: &TestCase, history: &checkers_core:
                 "exits of supervised nodes, clean or explained by a fault",
             ),
             (Some(_), _) => (Reason::NodeDied, "nodes that exited by themselves or were lost"),
+            (None, Ruling::Note(_)) if incident.is_child_exit => {
+                (Reason::SupervisorRestart, "error exits of permanent child processes")
+            }
             (None, Ruling::Warning) => (
                 Reason::UncaughtException,
                 "uncaught exceptions or aborts, which ignore-panic can accept",
             ),
             (None, Ruling::Note(_)) => {
-                (Reason::UncaughtException, "uncaught exceptions that a fault explains")
+                (Reason::UncaughtException, "uncaught exceptions that a fault or a client explains")
             }
             (None, _) => continue,
         };

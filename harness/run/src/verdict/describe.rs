@@ -119,7 +119,8 @@ pub fn run(run: &RunDir, record: &RunRecord) -> Value {
 pub fn judged(run: &RunDir, record: &RunRecord, judged: &HistoryVerdict) -> Value {
     let mut document = self::run(run, record);
     document["verdict"] = json!(judged.verdict.word());
-    document["reasons"] = json!(checkers_core::verdict::unknown_reasons(&judged.judgements));
+    let reasons = checkers_core::verdict::unknown_reasons(&judged.judgements);
+    document["reasons"] = json!(checkers_core::verdict::reported(reasons));
     document["judgements"] = json!(judged.judgements);
     document
 }

@@ -38,7 +38,8 @@ pub fn plan_with_named_faults(
         return Ok(plan);
     }
     for entry in unplanned(&case.spec.faults, offered, &plan) {
-        let Some(first) = case.draw_plan(&[entry])?.into_iter().next() else { continue };
+        let drawn = case.draw_random_plan(&[entry], case.spec.time.as_millis() as u64)?;
+        let Some(first) = drawn.into_iter().next() else { continue };
         let of_class = plan
             .iter()
             .filter(|it| catalogue::fault(&it.fault).is_some_and(|it| it.class == entry.class));

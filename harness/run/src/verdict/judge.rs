@@ -28,7 +28,6 @@ use harness_store::RunRecord;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
-use targets::external::SystemConfig;
 use workloads::catalogue::{Settings, Workload};
 
 /// The verdict on a history.
@@ -316,10 +315,7 @@ pub fn judge_recorded(
     let is_current = !record.predates_probes();
     run.defects
         .extend(case.into_iter().flat_map(|it| super::records::defects(it, history, is_current)));
-    let mut results = run.judge(&|check| judge_within(spend, &cancelled, check));
-    if case.and_then(|it| it.system.configuration).is_some_and(SystemConfig::marks_values) {
-        checkers::value_path::doubt_if_markers_do_not_fit(history, &mut results);
-    }
+    let results = run.judge(&|check| judge_within(spend, &cancelled, check));
     Ok((merged(results, stats::stats(history)), run.faults.unwrap_or_default()))
 }
 

@@ -70,7 +70,7 @@ pub(super) fn defects<'a>(
     }
     if is_current && model.phase_start(Phase::Done).is_some() {
         let is_audited = case.checks().enforces(checkers::audit::CHECKER)
-            && !workloads::catalogue::runs_test_commands(case.workload);
+            && !case.workload.properties().runs_test_commands;
         let missing = [
             ("fault", model.observed_faults().any(|it| !it.is_requested || it.undos.is_empty())),
             (

@@ -13,7 +13,6 @@ use serde::Deserialize;
 use std::collections::BTreeMap;
 use std::time::Duration;
 use targets_core::links::NodeId;
-use targets_systems::catalogue::Interface;
 
 /// After this, a run on real nodes is `unknown`.
 pub const SUSPECTED_AFTER: Duration = Duration::from_secs(30);
@@ -42,6 +41,12 @@ pub(crate) fn probed_expectation(case: &TestCase, history: &History) -> Option<E
     is_probed.then(|| expectation_after_faults(case, history))?
 }
 
+/// The result for a node that has missed the final roll call, if one has.
+pub(crate) fn judge_roll_call(case: &TestCase, history: &History) -> Option<Judgement> {
+    let (excused, expected) = (excused_nodes(case, history), expectation(case, history));
+    checkers::audit::judge_missing_node(case.target.name, history, &excused, expected.as_ref())
+}
+
 /// Judges whether a majority served, if the system claims that.
 pub(crate) fn judge_majority(case: &TestCase, history: &History) -> Option<Judgement> {
     let mut expected =
@@ -56,9 +61,7 @@ pub(crate) fn judge_majority(case: &TestCase, history: &History) -> Option<Judge
 
 /// Nothing if the system need not recover.
 pub(crate) fn expectation_after_faults(case: &TestCase, history: &History) -> Option<Expectation> {
-    if workloads::catalogue::runs_test_commands(case.workload)
-        || destructive_fault(case, history).is_some()
-    {
+    if case.workload.properties().runs_test_commands || destructive_fault(case, history).is_some() {
         return None;
     }
     let (checks, mut expected) = (case.checks(), expectation_of_service(case));
@@ -74,17 +77,11 @@ pub(crate) fn expectation_after_faults(case: &TestCase, history: &History) -> Op
 pub(crate) fn expectation_of_service(case: &TestCase) -> Expectation {
     let (recover_within, mut expected) = (case.checks().recover_within, Expectation::default());
     (expected.reads, expected.nodes) = (case.workload.looks, case.client_nodes().into());
-    expected.accepts_refusals = accepts_refusals(case);
+    expected.accepts_refusals = case.workload.properties().accepts_refusals;
     expected.is_binding = case.is_simulated() || recover_within.is_some();
     let by_default = if case.is_simulated() { CONFIRMED_AFTER } else { SUSPECTED_AFTER };
     expected.deadline = recover_within.unwrap_or(by_default);
     expected
-}
-
-/// See [`Expectation::accepts_refusals`].
-pub(crate) fn accepts_refusals(case: &TestCase) -> bool {
-    matches!(case.workload.interface, Interface::Lock | Interface::Commands)
-        && !workloads::submissions::are_used_by(case.workload)
 }
 
 /// The nodes that clients ask at the end of this history, with their names.

@@ -101,7 +101,8 @@ impl Symptom {
 
     /// Whether a bug with this symptom accounts for the other one, which is then no worse.
     pub(crate) fn covers(&self, other: &Self) -> bool {
-        let is_named = (&self.check, &self.crash) == (&other.check, &other.crash);
+        let name = checkers_core::check_table::current_name;
+        let is_named = (name(&self.check), &self.crash) == (name(&other.check), &other.crash);
         match (&self.signature, &other.signature) {
             (Some(own), Some(new)) => own.covers(new),
             (own, None) => own.is_none() && is_named,

@@ -73,9 +73,7 @@ impl Observation {
         {
             return crashes;
         }
-        let workload = self.case.workload;
-        let model = workloads::read_back::data_model(workload.interface)
-            .filter(|_| !workload.uses_revisions());
+        let model = self.case.workload.properties().data_model;
         let reads_are_current = run_checks::CURRENT_READS.contains(&self.case.claim);
         let checks = self.case.checks();
         let can_show_loss = !self.case.runs_in_memory()

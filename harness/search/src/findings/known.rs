@@ -18,7 +18,7 @@ use serde::{Deserialize, Deserializer, Serialize};
 use targets_core::events::Event;
 
 /// The hunt decides what is tested and where, and an entry only how.
-const HUNT_SETTINGS: [&str; 16] = [
+const HUNT_SETTINGS: [&str; 17] = [
     "target",
     "antithesis",
     "on",
@@ -35,6 +35,7 @@ const HUNT_SETTINGS: [&str; 16] = [
     "events",
     "stop_on",
     "restart_crashed",
+    "opening",
 ];
 
 /// These choose the build or its configuration, as a fix may, or affect only the output.

@@ -204,7 +204,7 @@ fn check_names<'a>() -> impl Iterator<Item = &'a str> {
         .iter()
         .map(|it| it.name)
         .chain(models)
-        .chain(["commands", "custom", PANIC])
+        .chain([checkers::audit::CHECKER, PANIC])
         .chain(workloads::added::all().flat_map(|it| it.workload.checkers).copied())
         .map(|it| it as &str)
 }

@@ -233,7 +233,7 @@ impl Shrinker<'_> {
             evidence(None),
         ];
         // A user's checker may take a missing final read for lost data.
-        let keeps_reads = workloads::user_operations::are_used_by(self.best.case.workload);
+        let keeps_reads = self.best.case.workload.properties().has_user_operations;
         let is_fixed = |op: &ScriptedOp| keeps_reads && op.part == RunPart::FinalReads;
         let cases: Vec<TestCase> = fewer
             .into_iter()

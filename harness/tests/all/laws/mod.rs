@@ -247,7 +247,9 @@ fn a_sabotaged_system_is_never_valid() {
                 Sabotage::StartsLateAndStops => {
                     flags.replace("wait 150ms", "wait 4s") + " --ask random"
                 }
-                Sabotage::BecomesReadOnly => format!("{flags} --ask round-robin"),
+                Sabotage::BecomesReadOnly | Sabotage::FailsHalf => {
+                    format!("{flags} --ask round-robin")
+                }
                 _ => flags.to_owned(),
             };
             for case in sabotaged_cases(sabotage, seed, &flags) {

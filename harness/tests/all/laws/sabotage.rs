@@ -23,6 +23,9 @@ use workloads::catalogue::Workload;
 /// The shadow misses or repeats the updates among so many first operations.
 const AFFECTED_OPERATIONS: usize = 40;
 
+/// So many successes give some function a baseline on every node.
+const COMPARABLE_OPERATIONS: usize = 100;
+
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Sabotage {
     None,
@@ -36,6 +39,10 @@ pub(super) enum Sabotage {
     RefusesOneFunction,
     /// That node refuses updates, and serves reads.
     BecomesReadOnly,
+    /// That node refuses every second request.
+    FailsHalf,
+    /// Every node reports a mismatch for each compare-and-set.
+    Mismatches,
     /// Every node refuses the updates of every second key.
     RefusesSomeKeys,
     /// That node answers reads from its first state.
@@ -58,13 +65,15 @@ pub(super) fn take_has_struck() -> bool {
 }
 
 impl Sabotage {
-    pub(super) const ALL: [Self; 11] = [
+    pub(super) const ALL: [Self; 13] = [
         Self::None,
         Self::StopsServing,
         Self::StartsLateAndStops,
         Self::NeedsEveryNode,
         Self::RefusesOneFunction,
         Self::BecomesReadOnly,
+        Self::FailsHalf,
+        Self::Mismatches,
         Self::RefusesSomeKeys,
         Self::Freezes,
         Self::Forgets,
@@ -83,6 +92,12 @@ impl Sabotage {
             // A lock may refuse anything but a read.
             Self::RefusesOneFunction => workload.interface != Lock,
             Self::BecomesReadOnly => !matches!(workload.interface, Lock | Ids),
+            // The others have too few successes of one function on every node, or refuse by design.
+            Self::FailsHalf => {
+                matches!(workload.interface, Counter | Ids | Kv | Log | Set)
+                    && !workload.uses_revisions()
+            }
+            Self::Mismatches => workload.name == "register",
             // The others have no keys, or their probes come from the workload.
             Self::RefusesSomeKeys => {
                 matches!(workload.interface, Consensus | Counter | Kv | Log | Queue | Set)
@@ -172,6 +187,9 @@ struct State {
     is_victim_down: bool,
     has_started: bool,
     operations: usize,
+    requests_to_victim: usize,
+    /// How many operations have succeeded before the kill.
+    baseline: usize,
     /// The functions in the order of their first success, and the first key that was updated.
     functions: Vec<&'static str>,
     first_key: Option<i64>,
@@ -229,7 +247,12 @@ impl World {
             return (!self.state.has_started || self.state.victim.is_some()).then_some(refusal);
         }
         let is_victim = self.state.victim? == node;
+        self.state.requests_to_victim += usize::from(is_victim);
         match self.of.sabotage {
+            Sabotage::FailsHalf if is_victim => {
+                self.state.requests_to_victim.is_multiple_of(2).then_some(refusal)
+            }
+            Sabotage::Mismatches if op.f == "cas" => Some(Outcome::Fail("mismatch".into())),
             Sabotage::StopsServing if is_victim => Some(refusal),
             Sabotage::NeedsEveryNode if self.state.is_victim_down => Some(refusal),
             Sabotage::RefusesOneFunction if self.state.functions.last() == Some(&op.f) => {
@@ -263,6 +286,7 @@ impl World {
             _ => self.is_update(op),
         };
         self.state.operations += 1;
+        self.state.baseline += usize::from(self.state.victim.is_none());
         if self.state.victim.is_none() && self.of.workload.functions.contains(&op.f) {
             if !self.state.functions.contains(&op.f) {
                 self.state.functions.push(op.f);
@@ -288,6 +312,9 @@ impl World {
                 (0, self.state.victim.is_some() && op.f == "put" && is_watched)
             }
             Sabotage::RefusesOneFunction => (0, !self.state.functions.is_empty()),
+            // A thin baseline is not compared, and the run says so.
+            Sabotage::FailsHalf => (0, self.state.baseline >= COMPARABLE_OPERATIONS),
+            Sabotage::Mismatches => (0, self.state.functions.contains(&"cas")),
             Sabotage::RefusesSomeKeys => (0, self.state.first_key.is_some()),
             // Otherwise a node that nobody had asked takes its place.
             Sabotage::BecomesReadOnly => (

@@ -96,7 +96,7 @@ fn bugs_that_leave_no_evidence_by_chance_do_not_pass() {
         ),
         (REGISTERS, "odd-keys", "kill n3 for 100ms; wait 8s", 1, "only 2 did"),
         (REGISTERS, "none", "pause n1; audit quorum", 1, "only lacked n1"),
-        (SERVICE, "none", "kill n3 for 100ms; wait 2s", 0, "audit valid"),
+        (SERVICE, "none", "kill n3 for 100ms; wait 2s", 0, "recovery valid"),
         (SERVICE, "zombie", "kill n3 for 100ms; wait 2s", 1, "n3 did not serve"),
         (SERVICE, "timer", "audit restart; audit quiet", 1, "effect is missing"),
     ] {
@@ -274,7 +274,7 @@ fn a_worker_may_exit_log_or_idle_but_not_get_stuck() {
     for (mode, result) in [
         ("exits", (0, "exits of supervised nodes")),
         ("recycles", (0, "exit code 0")),
-        ("logs", (0, "uncaught exceptions that a fault explains")),
+        ("logs", (0, "uncaught exceptions that a fault or a client explains")),
         ("idles", (0, "recovery valid")),
         ("asserts", (1, "AssertionError: no connection")),
         ("wedges", (1, "worker-1: silent")),
@@ -317,6 +317,35 @@ fn a_wrapping_shell_changes_no_verdict() {
             fs::write(store.path().join("start.sh"), format!("{launch} \"$@\"\nexit $?")).unwrap();
             edit(&store, "start = '", "start = 'sh start.sh ");
             expect(&store, "wait 1s; remove-member n3; wait 1s; heal; wait 2s", result);
+        }
+    }
+}
+
+#[test]
+fn a_crash_loop_fails_whoever_restarts_it_and_a_failing_helper_does_not() {
+    // From its second start on, this server exits with an error after two seconds.
+    const FAILING: &str = "import os, runpy, sys, threading\nsys.argv.pop(0)\n\
+        marker = sys.argv[2] + '/started'\n\
+        if os.path.exists(marker): threading.Timer(2, os._exit, [1]).start()\n\
+        open(marker, 'w').close()\nrunpy.run_path(sys.argv[0], run_name='__main__')";
+    const LOOP: &str = "while :; do python3 -S failing.py \"$@\"; done";
+    const HELPER: &str =
+        "while :; do python3 -S -c 'raise SystemExit(1)'; sleep 1; done &\npython3 -S \"$@\"";
+    for (script, is_supervised, result) in [
+        ("exec python3 -S failing.py \"$@\"", true, (1, "db-3 died")),
+        (LOOP, false, (1, "db-3 is in a crash loop")),
+        (HELPER, false, (0, "0 crashes")),
+    ] {
+        for on in [ON, "--on=local"] {
+            let Some(store) = describe_role(REGISTERS) else { return };
+            fs::write(store.path().join("failing.py"), FAILING).unwrap();
+            fs::write(store.path().join("start.sh"), script).unwrap();
+            edit(&store, "python3 -S latent.py", "sh start.sh latent.py");
+            edit(&store, "count = 3", &format!("count = 3\nsupervised = {is_supervised}"));
+            let steps = "wait 2s; kill db-3 for 100ms; wait 3s; end";
+            let said = run(&store, &format!("run {on} --scenario '{steps}'"));
+            assert!(said.0 == result.0 && said.1.contains(result.1), "{on}, {script}: {said:?}");
+            assert_eq!(run(&store, "check latest").0, result.0);
         }
     }
 }

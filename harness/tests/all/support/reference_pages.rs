@@ -120,7 +120,10 @@ pub(crate) fn commands() -> String {
 /// Each code is a heading, because verdicts print a link to it.
 pub(crate) fn reasons() -> String {
     let section = |reason: &Reason| {
-        let remedy = reason.remedy().map(|it| paragraph(&format!("Remedy: {it}")));
+        let remedy = reason.remedy().map(|remedy| match reason.reported() {
+            same if same == *reason => paragraph(&format!("Remedy: {remedy}")),
+            other => paragraph(&format!("A verdict reports it as [`{0}`](#{0}).", other.code())),
+        });
         let meaning = paragraph(reason.meaning());
         format!("\n## {}\n{meaning}{}", reason.code(), remedy.unwrap_or_default())
     };

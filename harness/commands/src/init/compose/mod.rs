@@ -27,7 +27,8 @@ const OTHER_LISTING: &str = "./list-effects";
 
 const DATABASE_TEST: &str = r#"# Clock skew needs a project that the run starts, so stop yours first.
 [test]
-faults = ["mixed", "clock"]
+opening = true
+faults  = ["mixed", "clock"]
 "#;
 
 pub(super) fn system_file(

@@ -1,12 +1,13 @@
-//! Probes one function or key after the other, each until it works on enough nodes.
+//! Probes one function or key after the other, each until it works on enough nodes. A node serves a
+//! function once it has passed a [`Window`], or after one success if there is no baseline for that.
 
 use super::{ProbeStep, Progress};
 use crate::runner::scheduler::{Scheduler, Sweep};
-use checkers::recovery::{Availability, Capability, Expectation};
+use checkers::recovery::{Availability, Baseline, Capability, Expectation, Window};
 use checkers_core::history::model::adapter::errors::ErrorKind;
-use checkers_core::history::{History, Op, Outcome};
+use checkers_core::history::{Datum, History, Op, Outcome};
 use harness_case::TestCase;
-use std::collections::VecDeque;
+use std::collections::{BTreeSet, VecDeque};
 use std::time::Duration;
 use targets::external::is_missing_key;
 use targets_core::links::NodeId;
@@ -41,6 +42,8 @@ struct Subject {
     examples: Vec<Op>,
     attempts_per_success: u64,
     interval_ns: u64,
+    /// What a node is compared with.
+    baseline: Option<Baseline>,
 }
 
 pub(super) struct FunctionProbes {
@@ -51,9 +54,14 @@ pub(super) struct FunctionProbes {
     /// The node that is being asked, and the remaining operations of that attempt.
     node: usize,
     attempt: VecDeque<Op>,
+    window: Option<Window>,
+    /// Whether the preparation of a compare-and-set has written a value, and then read another.
+    has_read_other_value: bool,
+    has_preparation_failed: bool,
     missed_since_ns: Option<u64>,
     patience_ns: u64,
     pub(super) unconfirmed: Vec<Availability>,
+    pub(super) uncompared: BTreeSet<String>,
 }
 
 impl FunctionProbes {
@@ -61,6 +69,7 @@ impl FunctionProbes {
         let (mut repeater, mut subjects) = (Repeater::new(case.workload, history), VecDeque::new());
         let most = if case.checks().enforces("convergence") { expected.nodes } else { 1 };
         let operation = |index: &usize| case.workload.operation(history, &history.events()[*index]);
+        let mut uncompared = BTreeSet::new();
         for served in expected.served_functions(history) {
             let f = history.events()[served.example].f;
             let (function, is_read) = (history.text(f), served.is_read);
@@ -81,6 +90,7 @@ impl FunctionProbes {
                 is_read,
                 accepts_refusals,
                 examples,
+                baseline: None,
             };
             let example = operation(&served.example);
             let length =
@@ -94,7 +104,10 @@ impl FunctionProbes {
                 served.nodes,
                 examples.collect(),
             );
-            whole.availability.serving = served.serving_again;
+            if length.is_some() || !case.workload.properties().has_varying_refusals {
+                whole.baseline = Some(served.baseline).filter(|it| it.is_comparable());
+                uncompared.extend(whole.baseline.is_none().then(|| function.to_owned()));
+            }
             subjects.push_back(whole);
             for op in keys.into_iter().take(keys_max) {
                 let key = op.key.map_or_else(|| op.value.to_string(), |key| format!("key {key}"));
@@ -113,8 +126,12 @@ impl FunctionProbes {
             deadline: expected.deadline,
             node: 0,
             attempt: VecDeque::new(),
+            window: None,
+            has_read_other_value: false,
+            has_preparation_failed: false,
             missed_since_ns: None,
             unconfirmed: Vec::new(),
+            uncompared,
             patience_ns: 1_000_000_000
                 * MISSES_MAX.checked_div(case.rate_per_s().into()).unwrap_or(0).max(1),
         }
@@ -127,8 +144,13 @@ impl FunctionProbes {
         scheduler: &mut Scheduler,
     ) -> Progress {
         let is_exhausted = finished.as_ref().is_some_and(|sweep| sweep.outcomes.is_empty());
-        let has_failed =
-            finished.is_some_and(|sweep| self.attempt.is_empty() && self.observe(&sweep));
+        let has_failed = finished.is_some_and(|sweep| {
+            if self.attempt.is_empty() {
+                return self.observe(&sweep);
+            }
+            self.observe_preparation(&sweep);
+            false
+        });
         while let Some(subject) = self.subjects.front() {
             let Subject { availability, function, is_read, examples, .. } = subject;
             let is_generated = examples.is_empty();
@@ -143,17 +165,19 @@ impl FunctionProbes {
                 let left = self.subjects.pop_front().map(|it| it.availability);
                 self.unconfirmed.extend(left.filter(|it| is_rare && !it.is_restored()));
                 self.missed_since_ns = None;
+                self.window = None;
                 continue;
             }
             let others = (self.nodes.len() - availability.serving.len()) as u64;
             let rounds = availability.failures / others;
-            let rounds_min = if is_generated {
+            let rounds_min = if is_generated && subject.baseline.is_none() {
                 GENERATED_ATTEMPTS_MIN
                     * subject.attempts_per_success.div_ceil(self.nodes.len() as u64)
             } else {
                 REPEATED_ATTEMPTS_MIN
             };
             if rounds >= rounds_min
+                && self.window.is_none()
                 && Duration::from_nanos(availability.failed_for_ns()) >= self.deadline
             {
                 return Err(availability.clone().into());
@@ -181,26 +205,55 @@ impl FunctionProbes {
         Ok(None)
     }
 
-    /// Returns whether an attempt of the current subject has failed.
+    fn observe_preparation(&mut self, sweep: &Sweep) {
+        match (sweep.outcomes.first(), self.attempt.front().map(|next| &next.value)) {
+            (Some(Outcome::Ok(read)), Some(Datum::Pair(expected, _))) => {
+                self.has_read_other_value = *read != Datum::Int(*expected);
+            }
+            (Some(Outcome::Ok(_)), _) => {}
+            _ => self.has_preparation_failed = true,
+        }
+    }
+
+    /// Returns whether the current node has failed its attempt or its window.
     fn observe(&mut self, sweep: &Sweep) -> bool {
+        let has_preparation_failed = std::mem::take(&mut self.has_preparation_failed);
+        let is_read_stale =
+            std::mem::take(&mut self.has_read_other_value) && !has_preparation_failed;
         let Some(subject) = self.subjects.front_mut() else { return false };
         let Some(outcome) = sweep.outcomes.first().filter(|_| !sweep.has_missed) else {
             self.missed_since_ns.get_or_insert(sweep.start_ns);
             return false;
         };
+        self.missed_since_ns = None;
+        // A compare-and-set has to succeed if its value was just written and read back.
+        let is_prepared =
+            sweep.probe.as_ref().is_some_and(|op| matches!(op.value, Datum::Pair(..)));
+        let may_differ = !is_prepared || is_read_stale;
         let is_answer = |error| {
             subject.accepts_refusals
-                || is_missing_key(error)
-                || matches!(ErrorKind::of(error), ErrorKind::LockHeld | ErrorKind::Mismatch)
+                || ErrorKind::of(error) == ErrorKind::LockHeld
+                || may_differ
+                    && (is_missing_key(error) || ErrorKind::of(error) == ErrorKind::Mismatch)
         };
-        let error = match outcome {
+        let mut error = match outcome {
             Outcome::Ok(_) => None,
             Outcome::Fail(error) if is_answer(error) => None,
-            Outcome::Fail(error) | Outcome::Info(error) => Some(&**error),
+            Outcome::Fail(error) | Outcome::Info(error) => Some(error.to_string()),
         };
-        subject.availability.add_attempt(&self.nodes[self.node].1, sweep.start_ns, error);
-        (self.node, self.missed_since_ns) =
-            ((self.node + usize::from(error.is_some())) % self.nodes.len(), None);
+        let node = &self.nodes[self.node].1;
+        if let Some(baseline) = subject.baseline {
+            let is_repeated = subject.availability.errors.contains_key(node);
+            let window = self.window.get_or_insert_with(|| baseline.window(is_repeated));
+            if window.add_attempt(error.is_none()).is_none() {
+                return false;
+            }
+            // The attempt that decides a window has its result.
+            error = error.map(|error| window.describe_failure(&error));
+            self.window = None;
+        }
+        subject.availability.add_attempt(node, sweep.start_ns, error.as_deref());
+        self.node = (self.node + usize::from(error.is_some())) % self.nodes.len();
         error.is_some()
     }
 }

@@ -77,8 +77,8 @@ impl Prober {
 
     /// The result, unless the run was stopped first.
     pub(super) fn finish(self, scheduler: &Scheduler) -> Option<Probes> {
-        (!scheduler.is_stopped())
-            .then_some(Probes { unconfirmed: self.functions.unconfirmed, ..self.result })
+        let FunctionProbes { unconfirmed, uncompared, .. } = self.functions;
+        (!scheduler.is_stopped()).then_some(Probes { unconfirmed, uncompared, ..self.result })
     }
 }
 

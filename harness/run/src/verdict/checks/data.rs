@@ -1,39 +1,43 @@
 //! The checks of what a system answers and stores.
 
-use super::{Check, Run, WithBudget};
+use super::{CheckResult, Run, WithBudget};
 use crate::verdict::claims::{RunClaims, with_article};
 use crate::verdict::records::ModelResult;
 use checkers::ranges;
 use checkers_core::history::History;
+use checkers_core::history::fault_action::FaultKind;
 use checkers_core::ranges::ATOMIC_SCANS;
 use checkers_core::reason::Reason;
 use checkers_core::service::{Record, verify};
 use checkers_core::verdict::Judgement;
-use targets_systems::catalogue::Interface;
-use workloads::catalogue::runs_test_commands;
 use workloads::eventual::{EVENTUAL, questions_left};
 
-/// The results of the workload's own checkers.
-pub(super) fn judge_workload(run: &Run<'_>, with_budget: WithBudget<'_>) -> Vec<Judgement> {
-    let claim = describe_claim(run);
+/// The figure of `durability` in a run whose writes never had to be on a disk.
+pub(crate) const SYNCING: &str = "syncing";
+
+/// The results of the workload's own checkers, with their names.
+pub(super) fn judge_workload(
+    run: &Run<'_>,
+    with_budget: WithBudget<'_>,
+) -> Vec<(String, CheckResult)> {
+    let (claim, properties) = (describe_claim(run), run.claims.workload.properties());
     let own =
         workloads::added::find(run.claims.workload.name).into_iter().flat_map(|it| &it.checkers);
     let own = own.map(|check| with_budget(&|budget| check(run.history, budget)));
+    let own = own.map(|result| (result.checker.clone(), result.into()));
     let declared = run.case.and_then(|it| it.system.configuration?.description.workload.as_ref());
-    if workloads::user_operations::are_used_by(run.claims.workload)
-        && declared.is_some_and(|it| it.checker.is_missing())
-    {
+    if properties.has_user_operations && declared.is_some_and(|it| it.checker.is_missing()) {
         return own.collect();
     }
     let may_lag = run.tolerates_backlog && [EVENTUAL, "convergence"].contains(&run.claims.claim);
-    let conclude = |mut result| {
-        if let Some(state) =
-            run.final_state.as_ref().filter(|_| may_lag && !run.claims.workload.uses_ranges())
-        {
+    let conclude = |mut result: Judgement| {
+        if let Some(state) = run.final_state.as_ref().filter(|_| may_lag && !properties.has_scans) {
             state.excuse_backlog(&mut result);
         }
         // The requests of a test command are not recorded.
-        if run.claims.workload.functions.is_empty() { result } else { run.of_answers(result) }
+        let (name, has_requests) =
+            (result.checker.clone(), !run.claims.workload.functions.is_empty());
+        (name, if has_requests { run.of_answers(result) } else { result.into() })
     };
     own.chain(judge_model(run.history, run.claims, &claim, with_budget).into_iter().map(conclude))
         .collect()
@@ -44,15 +48,9 @@ fn describe_claim(run: &Run<'_>) -> String {
     // With `--claim`, it is the user who makes the promise.
     let claims =
         if run.case.is_some_and(|it| it.spec.claim.is_some()) { "is checked as" } else { "claims" };
-    match workload.interface {
-        Interface::Commands if workloads::user_operations::are_used_by(workload) => {
-            format!("{target} passes its own checker")
-        }
-        Interface::Commands if workloads::submissions::are_used_by(workload) => {
-            format!("the requests to {target} have the expected effects")
-        }
-        Interface::Commands => format!("{target} passes its own test commands"),
-        interface => format!("{target} {claims} {} {}", with_article(claim), interface.name()),
+    match workload.properties().claim {
+        Some(sentence) => sentence.replace("{target}", target),
+        None => format!("{target} {claims} {} {}", with_article(claim), workload.interface.name()),
     }
 }
 
@@ -63,7 +61,7 @@ pub(crate) fn judge_model(
     sentence: &str,
     give_budget: WithBudget<'_>,
 ) -> Vec<Judgement> {
-    if claims.workload.uses_ranges() {
+    if claims.workload.properties().has_scans {
         let has_atomic_scans = claims.settings.option(ATOMIC_SCANS) == Some("true");
         let claims = &ranges::Claims { sentence, model: claims.claim, has_atomic_scans };
         return ranges::check(claims, history, give_budget);
@@ -83,88 +81,53 @@ pub(crate) fn judge_model(
     questions.iter().map(judge).collect()
 }
 
-pub(super) struct Model;
-
-impl Check for Model {
-    const NAME: &str = ModelResult::NAME;
-    const ABOUT: &str =
-        "the operations of `[workload]` are linearizable with respect to its `model`";
-    const NEEDS: &[&str] = &[ModelResult::NAME];
-
-    fn judge(run: &Run<'_>) -> Option<Judgement> {
-        run.case?.modelled_workload()?;
-        let missing =
-            || Self::doubt(Reason::IncompleteRun, "the run ended before its model ran".into());
-        Some(
-            ModelResult::all_in(run.history)
-                .last()
-                .map_or_else(missing, |(_, it)| run.of_answers(it.0)),
-        )
-    }
+pub(super) fn model_program(run: &Run<'_>) -> Option<CheckResult> {
+    run.case?.modelled_workload()?;
+    let missing =
+        || CheckResult::doubt(Reason::IncompleteRun, "the run ended before its model ran".into());
+    Some(
+        ModelResult::all_in(run.history)
+            .last()
+            .map_or_else(missing, |(_, it)| run.of_answers(it.0)),
+    )
 }
 
-pub(super) struct Durability;
-
-impl Check for Durability {
-    const NAME: &str = "durability";
-    const ABOUT: &str = "every acknowledged write appears in the final reads, regardless of the consistency \
-        model";
-    const NEEDS: &[&str] = &["phase"];
-
-    fn judge(run: &Run<'_>) -> Option<Judgement> {
-        Some(run.of_answers(run.final_state.as_ref()?.durability(run.claims.target, run.history)))
+pub(super) fn durability(run: &Run<'_>) -> Option<CheckResult> {
+    let mut result = run.final_state.as_ref()?.durability(run.claims.target, run.history);
+    if run.case.is_some_and(|case| !has_tested_syncing(case, run.history)) {
+        result.figures.push((SYNCING.to_owned(), "not tested".to_owned()));
     }
+    Some(run.of_answers(result))
 }
 
-pub(super) struct Convergence;
-
-impl Check for Convergence {
-    const NAME: &str = "convergence";
-    const ABOUT: &str = "after the faults are healed, all nodes that serve reads agree; as a consistency \
-        model for registers, they must also agree on a write that no later write has \
-        overwritten";
-    const NEEDS: &[&str] = &["phase", "roll-call"];
-
-    fn judge(run: &Run<'_>) -> Option<Judgement> {
-        Some(run.of_answers(run.final_state.as_ref()?.convergence(run.claims.target, run.history)))
-    }
+/// A killed process keeps its unsynced writes in the page cache. A simulated protocol has none.
+fn has_tested_syncing(case: &harness_case::TestCase, history: &History) -> bool {
+    let mut actions = history.model().observed_faults().filter_map(|it| it.action.as_ref());
+    case.runs_in_memory()
+        || case.spec.crash_states.is_some()
+        || actions.any(|action| action.kind == FaultKind::Power)
 }
 
-pub(super) struct Verify;
-
-impl Check for Verify {
-    const NAME: &str = "verify";
-    const ABOUT: &str = "the commands of `verify` and of `assert` steps succeed";
-    const NEEDS: &[&str] = &["invariant"];
-
-    fn judge(run: &Run<'_>) -> Option<Judgement> {
-        let commands = &run.case?.system.configuration?.description.cluster.verify;
-        let has_lists = crate::verdict::recovery::compares_member_lists(run.case?, run.history);
-        verify::check(run.claims.target, run.history, !commands.is_empty() || has_lists)
-    }
+pub(super) fn convergence(run: &Run<'_>) -> Option<CheckResult> {
+    let Some(state) = &run.final_state else {
+        let missing = crate::verdict::recovery::judge_roll_call(run.case?, run.history);
+        return missing.filter(|it| it.checker == "convergence").map(|it| run.of_outages(it));
+    };
+    Some(run.of_answers(state.convergence(run.claims.target, run.history)))
 }
 
-pub(super) struct Exploration;
-
-impl Check for Exploration {
-    const NAME: &str = "effects";
-    const ABOUT: &str =
-        "requests to a service take effect as often as guaranteed, and in order if asked";
-
-    fn judge(run: &Run<'_>) -> Option<Judgement> {
-        // In other runs, the workload checks the effects.
-        run.of_exploration(Self::NAME)
-    }
+pub(super) fn verify(run: &Run<'_>) -> Option<CheckResult> {
+    let commands = &run.case?.system.configuration?.description.cluster.verify;
+    let has_lists = crate::verdict::recovery::compares_member_lists(run.case?, run.history);
+    verify::check(run.claims.target, run.history, !commands.is_empty() || has_lists).map(Into::into)
 }
 
-pub(super) struct Integrity;
+pub(super) fn effects(run: &Run<'_>) -> Option<CheckResult> {
+    // In other runs, the workload checks the effects.
+    run.of_exploration(checkers_core::service::effects::CHECKER)
+}
 
-impl Check for Integrity {
-    const NAME: &str = "integrity";
-    const ABOUT: &str = "every successful response has a readable value";
-
-    fn judge(run: &Run<'_>) -> Option<Judgement> {
-        (!runs_test_commands(run.case?.workload))
-            .then(|| run.of_answers(checkers_core::integrity::check(run.history)))
-    }
+pub(super) fn integrity(run: &Run<'_>) -> Option<CheckResult> {
+    (!run.case?.workload.properties().runs_test_commands)
+        .then(|| run.of_answers(checkers_core::integrity::check(run.history)))
 }

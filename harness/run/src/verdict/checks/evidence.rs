@@ -1,6 +1,6 @@
 //! The checks of the run itself: whether a pass would mean anything.
 
-use super::{Check, Run};
+use super::{CheckResult, Run};
 use crate::verdict::claims::{RunClaims, served_functions};
 use crate::verdict::fault_coverage::FaultCoverage;
 use crate::verdict::records::Doubt;
@@ -8,21 +8,16 @@ use checkers_core::history::History;
 use checkers_core::reason::Reason;
 use checkers_core::service::Record;
 use checkers_core::vacuity::{self, Expected};
-use checkers_core::verdict::{Judgement, Verdict};
+use checkers_core::verdict::Judgement;
 use workloads::user_operations::UserOperations;
 
-pub(super) struct Vacuity;
-
-impl Check for Vacuity {
-    const NAME: &str = "vacuity";
-    const ABOUT: &str = "the run was not vacuous: operations were acknowledged, faults took effect and \
-        final reads completed; otherwise the verdict is unknown";
-    const NEEDS: &[&str] = &["phase", "fault"];
-
-    fn judge(run: &Run<'_>) -> Option<Judgement> {
-        let result = judge_vacuity(run.history, run.claims, run.faults.clone());
-        Some(if run.claims.workload.functions.is_empty() { result } else { run.of_answers(result) })
-    }
+pub(super) fn vacuity(run: &Run<'_>) -> Option<CheckResult> {
+    let result = judge_vacuity(run.history, run.claims, run.faults.clone());
+    Some(if run.claims.workload.functions.is_empty() {
+        result.into()
+    } else {
+        run.of_answers(result)
+    })
 }
 
 /// Without `faults`, nothing says how they were requested, so each one has to take effect.
@@ -52,20 +47,17 @@ pub(crate) fn judge_vacuity(
 }
 
 /// It has a result only if it has a doubt.
-pub(super) struct Evidence;
-
-impl Check for Evidence {
-    const NAME: &str = "evidence";
-    const ABOUT: &str = "the history is complete and readable, and the environment did all that \
-        the run relies on";
-
-    fn judge(run: &Run<'_>) -> Option<Judgement> {
-        let defect = run.defects.values().next().cloned();
-        defect
-            .map(|why| Self::doubt(Reason::DamagedHistory, why))
-            .or_else(|| judge_doubts(run.history))
-            .or_else(|| Some(Self::doubt(Reason::TestPanicked, panic_of_fault(run.history)?)))
-    }
+pub(super) fn evidence(run: &Run<'_>) -> Option<CheckResult> {
+    let defect = run.defects.values().next().cloned();
+    defect
+        .map(|why| CheckResult::doubt(Reason::DamagedHistory, why))
+        .or_else(|| recorded_doubt(run.history))
+        .or_else(|| Some(CheckResult::doubt(Reason::TestPanicked, panic_of_fault(run.history)?)))
+        .or_else(|| {
+            let expected = crate::verdict::recovery::expectation(run.case?, run.history);
+            checkers::audit::judge_evidence(run.history, expected.as_ref())
+                .map(|result| run.of_outages(result))
+        })
 }
 
 /// A sentence about the first of a user's faults that has panicked.
@@ -74,22 +66,6 @@ pub(super) fn panic_of_fault(history: &History) -> Option<String> {
     Some(format!("the fault {}: {}", fault.name, fault.result))
 }
 
-/// After Tribunal has run out of a resource, any failure may be a consequence of that.
-pub(super) fn withdraw_after_shortage(history: &History, results: &mut [Judgement]) {
-    let mut doubts = Doubt::all_in(history).map(|(_, doubt)| doubt);
-    let Some(shortage) = doubts.find(|it| it.reason == Reason::ResourceShortage) else { return };
-    for result in results.iter_mut().filter(|it| it.checker != Evidence::NAME) {
-        let consequence = match &result.verdict {
-            Verdict::Valid => continue,
-            Verdict::Unknown { why } => why,
-            Verdict::Invalid { evidence } => evidence.sentence(),
-        };
-        let why = format!("{}, which may have caused this: {consequence}", shortage.why);
-        let (verdict, figures) = (Verdict::Unknown { why }, Vec::new());
-        *result = Judgement { verdict, figures, ..result.clone() }.with_reason(shortage.reason);
-    }
-}
-
-pub(crate) fn judge_doubts(history: &History) -> Option<Judgement> {
-    Doubt::all_in(history).next().map(|(_, it)| Evidence::doubt(it.reason, it.why))
+pub(super) fn recorded_doubt(history: &History) -> Option<CheckResult> {
+    Doubt::all_in(history).next().map(|(_, it)| CheckResult::doubt(it.reason, it.why))
 }

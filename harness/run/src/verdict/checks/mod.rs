@@ -1,102 +1,62 @@
-//! The checks of a run, in one list. Exit codes, headlines and reports follow from their results.
+//! The checks of a run. Each is a function here and a row in [`checkers_core::check_table`]. Exit
+//! codes, headlines and reports follow from their results.
 
 mod availability;
+mod circumstances;
 mod data;
 mod evidence;
 mod nodes;
 mod procedures;
+mod result;
 
+pub(crate) use data::SYNCING;
 pub(super) use data::judge_model;
-pub(super) use evidence::{judge_doubts, judge_vacuity};
+pub(super) use evidence::judge_vacuity;
+pub(crate) use result::NOT_ENFORCED;
 
-use super::claims::{CheckerInfo, MODEL_CHECKERS, RunClaims};
+use super::claims::{CheckerInfo, RunClaims};
 use super::fault_coverage::FaultCoverage;
 use super::run_checks;
 use checkers::final_state::FinalState;
 use checkers_core::budget::Budget;
+use checkers_core::check_table::{CheckRow, OF_RUNS, OF_WORKLOADS};
 use checkers_core::history::{EventType, History};
 use checkers_core::reason::Reason;
 use checkers_core::verdict::{Judgement, Verdict};
+use circumstances::Circumstances;
 use harness_case::TestCase;
 use harness_config::checks::Checks;
+use result::{CheckResult, Conclusion};
 use std::collections::BTreeMap;
 
-/// The checks that follow those of the workload, in the order of their results.
-const CHECKS: &[Entry] = &[
-    entry::<data::Model>(),
-    entry::<availability::Liveness>(),
-    entry::<nodes::Elections>(),
-    entry::<nodes::Assertions>(),
-    entry::<evidence::Vacuity>(),
-    entry::<data::Durability>(),
-    entry::<data::Convergence>(),
-    entry::<data::Verify>(),
-    entry::<data::Exploration>(),
-    entry::<nodes::Crashes>(),
-    entry::<data::Integrity>(),
-    entry::<availability::Progress>(),
-    entry::<availability::Recovery>(),
-    entry::<availability::Majority>(),
-    entry::<availability::Audit>(),
-    entry::<evidence::Evidence>(),
-];
+/// It returns nothing if it does not apply to this kind of run.
+type Check = fn(&Run<'_>) -> Option<CheckResult>;
+
+macro_rules! functions {
+    ($($function:path => $row:expr,)*) => { &[$($function),*] };
+}
+
+/// The function of each row of [`OF_RUNS`].
+const CHECKS: &[Check] = checkers_core::with_run_checks!(functions);
 
 /// Every checker that there is.
 pub const CHECKERS: &[CheckerInfo] = &{
-    let (mut all, mut at) = ([MODEL_CHECKERS[0]; MODEL_CHECKERS.len() + CHECKS.len()], 0);
+    let mut all = [CheckerInfo { name: "", about: "" }; OF_WORKLOADS.len() + OF_RUNS.len()];
+    let mut at = 0;
     while at < all.len() {
-        all[at] = match at.checked_sub(MODEL_CHECKERS.len()) {
-            Some(position) => CHECKS[position].info,
-            None => MODEL_CHECKERS[at],
+        let row = match at.checked_sub(OF_WORKLOADS.len()) {
+            Some(position) => OF_RUNS[position],
+            None => OF_WORKLOADS[at],
         };
+        all[at] = CheckerInfo { name: row.name, about: row.about };
         at += 1;
     }
     all
 };
 
-/// The figure that holds the finding of a check that is turned off.
-pub(crate) const NOT_ENFORCED: &str = "(not enforced)";
-
-trait Check {
-    const NAME: &str;
-    /// Completes "decides whether" in the manual.
-    const ABOUT: &str;
-    /// The records without which it cannot decide.
-    const NEEDS: &[&str] = &[];
-
-    /// Nothing if it does not apply to this kind of run.
-    fn judge(run: &Run<'_>) -> Option<Judgement>;
-
-    /// As [`Self::judge`], unless a record that it needs has a defect.
-    fn judge_if_intact(run: &Run<'_>) -> Option<Judgement> {
-        let Some(why) = Self::NEEDS.iter().find_map(|name| run.defects.get(name)) else {
-            return Self::judge(run);
-        };
-        Self::judge(run).map(|_| Self::doubt(Reason::DamagedHistory, why.clone()))
-    }
-
-    fn doubt(reason: Reason, why: String) -> Judgement {
-        Self::result(Verdict::Unknown { why }).with_reason(reason)
-    }
-
-    /// A result without figures.
-    fn result(verdict: Verdict) -> Judgement {
-        Judgement {
-            checker: Self::NAME.to_owned(),
-            claim: Self::ABOUT.to_owned(),
-            verdict,
-            figures: Vec::new(),
-        }
-    }
-}
-
-struct Entry {
-    info: CheckerInfo,
-    judge: fn(&Run<'_>) -> Option<Judgement>,
-}
-
-const fn entry<C: Check>() -> Entry {
-    Entry { info: CheckerInfo { name: C::NAME, about: C::ABOUT }, judge: C::judge_if_intact }
+/// The result of `evidence` for a doubt that only the environment knows of.
+pub(super) fn judge_doubts(history: &History) -> Option<Judgement> {
+    evidence::recorded_doubt(history).map(|result| result.into_judgement("evidence"))
 }
 
 /// Runs a search within the budget of its run.
@@ -143,57 +103,53 @@ impl<'a> Run<'a> {
 
     /// The result of every check that applies.
     pub(super) fn judge(&self, with_budget: WithBudget<'_>) -> Vec<Judgement> {
-        let mut results = data::judge_workload(self, with_budget);
-        for Entry { info, judge } in CHECKS {
-            let is_enforced = self.settings.enforces(info.name);
-            results.extend(judge(self).map(|it| if is_enforced { it } else { not_enforced(it) }));
-        }
-        procedures::doubt_after_interruption(self, &mut results, with_budget);
-        results.extend(procedures::doubt_about_unused_upgrades(self));
-        evidence::withdraw_after_shortage(self.history, &mut results);
-        results
+        let apply = |(row, check)| self.apply(row, check);
+        let mut checks = OF_RUNS.iter().zip(CHECKS.iter().copied());
+        // The first row explains why the results of the workload may not count.
+        let mut results = Vec::from_iter(checks.next().and_then(apply));
+        results.extend(data::judge_workload(self, with_budget));
+        results.extend(checks.filter_map(apply));
+        let circumstances = Circumstances::of(self, &results);
+        let conclude = |(check, result): (String, CheckResult)| {
+            circumstances.weigh(&check, result, with_budget).into_judgement(&check)
+        };
+        results.into_iter().map(conclude).collect()
+    }
+
+    /// A check cannot decide if a record that it needs has a defect.
+    fn apply(&self, row: &CheckRow, check: Check) -> Option<(String, CheckResult)> {
+        let result = check(self)?;
+        let defect = row.needs.iter().find_map(|name| self.defects.get(name));
+        let doubt = |why: &String| CheckResult::doubt(Reason::DamagedHistory, why.clone());
+        Some((row.name.to_owned(), defect.map_or(result, doubt)))
     }
 
     /// The result of this check in an attempt of `exec --explore`.
-    fn of_exploration(&self, check: &str) -> Option<Judgement> {
+    fn of_exploration(&self, check: &str) -> Option<CheckResult> {
         let results = checkers_core::service::exploration::check(self.claims.target, self.history);
-        results.into_iter().find(|result| result.checker == check)
+        results.into_iter().find(|result| result.checker == check).map(Into::into)
     }
 
     /// The result of a check that needs answers. If it lacks some, rejected credentials may be why.
-    fn of_answers(&self, result: Judgement) -> Judgement {
+    fn of_answers(&self, result: Judgement) -> CheckResult {
         let lacking =
             [Reason::TooFewOperations, Reason::FinalReadsMissing, Reason::NodeUnresponsive];
         if lacking.into_iter().any(|reason| result.has_reason(reason)) {
-            return checkers::logins::attribute_outage(result, self.history);
+            return checkers::logins::attribute_outage(result, self.history).into();
         }
         let has_answers = self.history.events().iter().any(|it| it.kind == EventType::Ok);
-        result.skipped_if(self.case.is_some() && !has_answers, "no operation succeeded")
+        result.skipped_if(self.case.is_some() && !has_answers, "no operation succeeded").into()
     }
 
     /// The result of a check whose evidence is an outage, which rejected credentials can cause.
     /// So can a fault that has panicked, since nobody knows what it has left in force.
-    fn of_outages(&self, result: Judgement) -> Judgement {
+    fn of_outages(&self, result: Judgement) -> CheckResult {
         if let Verdict::Invalid { .. } = result.verdict
             && let Some(why) = evidence::panic_of_fault(self.history)
         {
-            let (verdict, figures) = (Verdict::Unknown { why }, Vec::new());
-            return Judgement { verdict, figures, ..result }.with_reason(Reason::TestPanicked);
+            let doubt = Conclusion::Doubt(vec![Reason::TestPanicked], why);
+            return CheckResult::from(result).overruled_by(doubt);
         }
         self.of_answers(checkers::logins::attribute_outage(result, self.history))
-    }
-}
-
-/// The released form of a check that is turned off: it passes, with its finding as a figure.
-fn not_enforced(result: Judgement) -> Judgement {
-    let finding = match result.verdict {
-        Verdict::Valid => "nothing found".to_owned(),
-        Verdict::Unknown { why } => why,
-        Verdict::Invalid { evidence } => evidence.sentence().to_owned(),
-    };
-    Judgement {
-        verdict: Verdict::Valid,
-        figures: vec![(NOT_ENFORCED.to_owned(), finding)],
-        ..result
     }
 }
