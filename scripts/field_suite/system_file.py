@@ -12,6 +12,9 @@ Table = dict[str, Any]
 # The keys of [test] that say what the system promises.
 PROMISES = ("workload", "claim")
 
+# The same for [checks], in the field suite's own files and in its catalogue.
+PROMISED_CHECKS = (("checks", "durability"), ("checks", "stops-on-skew"))
+
 
 def tuning_keys(system: Table) -> Iterator[tuple[str, ...]]:
     """The paths of the keys that change rates, pauses, times, faults or checks."""
@@ -25,7 +28,7 @@ def tuning_keys(system: Table) -> Iterator[tuple[str, ...]]:
 
 
 def refuse_tuning(system: Table, origin: str) -> None:
-    if keys := [".".join(path) for path in tuning_keys(system)]:
+    if keys := [".".join(path) for path in tuning_keys(system) if path not in PROMISED_CHECKS]:
         raise Refused(
             f"{origin} tunes the test with {', '.join(keys)}; "
             "it may state only what the system promises"
