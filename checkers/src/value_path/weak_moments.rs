@@ -2,6 +2,9 @@
 
 use super::TracedRun;
 use super::writes::{REPLACING_FUNCTIONS, Write};
+use crate::recovery::Probes;
+use checkers_core::history::Process;
+use checkers_core::service::Record;
 use checkers_core::value_path::WeakMoment;
 use checkers_core::value_path::marker::Marker;
 use checkers_core::value_path::trace::{Action, FileChange};
@@ -20,7 +23,11 @@ pub(super) fn find(run: &TracedRun<'_>, writes: &FxHashMap<Marker, Write>) -> Ve
     }));
     let (mut synced, mut moments) =
         (FxHashMap::<_, FxHashSet<_>>::default(), Vec::<WeakMoment>::new());
-    for event in &run.trace.events {
+    // Probes replace values too, and the history does not have them.
+    let last_operation = run.history.events().iter().rfind(|it| it.process != Process::NEMESIS);
+    let is_probed = Probes::all_in(run.history).next().is_some();
+    let until_ns = last_operation.filter(|_| is_probed).map_or(u64::MAX, |it| it.time_ns);
+    for event in run.trace.events.iter().filter(|it| it.time_ns <= until_ns) {
         let Action::File { inode, path, change } = &event.action else { continue };
         let is_loss = matches!(change, FileChange::Lost(_));
         let counts = event.markers.iter().filter_map(|marker| {
