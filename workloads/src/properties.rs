@@ -7,6 +7,7 @@ use checkers::final_state::DataModel;
 use targets_systems::catalogue::Interface;
 
 #[derive(Clone, Copy, Debug, Default)]
+#[non_exhaustive]
 pub struct Properties {
     /// What its final reads are checked against; nothing if it has its own check for losses.
     pub data_model: Option<DataModel>,
