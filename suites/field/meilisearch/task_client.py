@@ -45,7 +45,7 @@ def main() -> None:
                 write(operation["key"], operation["value"])
             else:
                 reply["value"] = call("GET", f"{DOCUMENTS}/{operation['key']}").get("value")
-        except (OSError, http.client.HTTPException) as error:
+        except (OSError, http.client.HTTPException, json.JSONDecodeError) as error:
             reply = {"type": "info" if is_connected else "fail", "error": str(error)}
             connection.close()
         print(json.dumps({"id": operation["id"]} | reply), flush=True)
