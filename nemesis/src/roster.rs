@@ -49,6 +49,9 @@ pub struct Roster {
     /// Whether a node that crashes is restarted at once. One that keeps crashing stays down, and
     /// ends the main phase.
     pub restarts_crashed: bool,
+    /// Whether a node exits on purpose under clock skew, so that it is not given up for that.
+    #[doc(hidden)]
+    pub stops_on_skew: bool,
     /// Whether faults cannot reach the links between clients and nodes, and leave them alone.
     pub spares_clients: bool,
     /// How many of the first nodes the clients connect to, if not all.

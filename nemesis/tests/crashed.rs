@@ -3,6 +3,7 @@
 use crate::support::{Cluster, Process};
 use nemesis::engine::{Engine, EngineOptions, Happened, NOT_RESTARTED};
 use nemesis::ledger::Ledger;
+use nemesis::plan::{PlanOptions, PlannedFault, plan};
 use nemesis::scenario::Roster;
 use std::time::Duration;
 use targets_core::environment::NodeEvent;
@@ -38,5 +39,29 @@ fn a_node_is_reported_as_lost_once_and_only_if_it_stays_down() {
         }
         reports.retain(|it| matches!(it, Happened::Died { how, .. } if how == NOT_RESTARTED));
         assert_eq!(reports.len(), expected, "{exits_ms:?}");
+    }
+}
+
+#[test]
+fn a_node_that_stops_on_skew_is_restarted_for_as_long_as_the_skew_lasts() {
+    for stops_on_skew in [false, true] {
+        let (cluster, mut stream) = (Cluster::new(3), Seed(1).stream("engine"));
+        let mut roster = Roster::new((0..3).map(NodeLabel::numbered).collect());
+        (roster.restarts_crashed, roster.stops_on_skew) = (true, stops_on_skew);
+        let names = ["clock-offset".to_owned()];
+        let drawn = plan(&names, 3, 10_000, PlanOptions::default(), &mut stream).unwrap().remove(0);
+        let plan = vec![PlannedFault { start_ms: 100, stop_ms: 5000, ..drawn }];
+        let (ledger, options) = (Ledger::in_memory(), EngineOptions::default());
+        let mut engine = Engine::new(cluster.clone(), plan, ledger, stream, options).unwrap();
+        engine.follow(Vec::new(), roster, None);
+        for now_ms in (0..8000).step_by(10) {
+            cluster.with(|state| state.now_ns = now_ms * 1_000_000);
+            if [1000, 1600, 2200].contains(&now_ms) {
+                cluster.with(|state| state.processes[0] = Process::Dead);
+                cluster.say(NodeId(0), NodeEvent::Died { how: "exit code 1".to_owned() });
+            }
+            engine.poll(Duration::from_millis(now_ms));
+        }
+        assert_eq!(cluster.with(|state| state.processes[0]) == Process::Running, stops_on_skew);
     }
 }

@@ -118,7 +118,8 @@ pub(super) fn roster(config: Option<&SystemConfig>, spec: &CaseSpec) -> Roster {
     };
     roster.is_users_system = file.is_some();
     let checks = harness_config::checks::Checks::new(&spec.checks, true);
-    roster.restarts_crashed = spec.restart_crashed || checks.is_ok_and(|it| it.stops_on_skew);
+    roster.stops_on_skew = checks.is_ok_and(|it| it.stops_on_skew);
+    roster.restarts_crashed = spec.restart_crashed || roster.stops_on_skew;
     roster.alternates_error_responses = spec.opening;
     roster.has_single_channel = file.is_some_and(|file| file.system.speaks.is_some());
     if let Some(SystemFile { cluster, .. }) = file {

@@ -2,6 +2,7 @@
 
 use super::nodes::NodeState;
 use super::{Cluster, Effect, Happened, Injection, Stage};
+use crate::catalogue::{self, Class};
 use targets_core::links::NodeId;
 
 /// The text of the last death of a node that no fault has stopped, if it stays down.
@@ -116,7 +117,12 @@ impl Cluster<'_> {
                 || active.has(&Effect::FaultyDisk(node)) && active.stage == Stage::Holding
         };
         let index = usize::from(node.0);
-        if self.is_supervised(node) {
+        let skews_clocks = |active: &Injection| {
+            catalogue::fault(&active.name).is_some_and(|it| it.class == Class::Clock)
+        };
+        if self.is_supervised(node)
+            || self.roster.stops_on_skew && self.active.iter().any(skews_clocks)
+        {
             return self.nodes[index].exits.back_off(self.now_ms);
         }
         if !self.restarts_crashed()
