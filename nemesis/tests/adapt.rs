@@ -9,12 +9,15 @@ use nemesis::fault::{Fault, Scope, Victims};
 use nemesis::ledger::Ledger;
 use nemesis::plan::{PlanOptions, PlannedFault, plan};
 use nemesis::scenario::Roster;
+use nemesis::shape::Shape;
 use serde_json::Value;
 use std::collections::BTreeSet;
 use std::ops::Range;
 use std::time::Duration;
+use targets_core::environment::NodeEvent;
 use targets_core::links::{Link, NodeId};
 use targets_core::node_names::NodeLabel;
+use targets_core::protocol::Note;
 use targets_core::seed::Seed;
 
 const MAIN_PHASE_MS: u64 = 10_000;
@@ -79,6 +82,7 @@ fn fault(name: &str, ms: Range<u64>) -> PlannedFault {
         "kill-one" => Fault::Kill { on },
         "pause-one" => Fault::Pause { on },
         "pause-leader" => Fault::Pause { on: Victims::Leader },
+        "partition-leader" => Fault::Partition(Shape::Leader),
         _ => Fault::Links { on: Scope::Node(NodeId(0)), link },
     };
     PlannedFault { id: 0, start_ms: ms.start, stop_ms: ms.end, fault: name.to_owned(), does }
@@ -183,6 +187,21 @@ fn the_next_fault_waits_for_work_and_the_plan_keeps_its_gaps() {
 fn the_faults_of_an_opening_run_one_at_a_time() {
     let plan = vec![fault("kill-one", 1000..3000), fault("pause-one", 2000..2500)];
     assert_eq!(paced_starts_ms(plan, 0..0, 2500), [1000, 3200]);
+}
+
+#[test]
+fn an_opening_isolates_the_leader_until_another_has_led_for_a_second() {
+    for (elected_ms, healed_ms) in [(1200, 3000), (3500, 4500), (9000, 6000)] {
+        let mut adaptation = Adaptation::default();
+        adaptation.opening_ms = 3000;
+        let plan = vec![fault("partition-leader", 1000..3000)];
+        let mut run = Run::adapted("mixed", plan, None, adaptation);
+        run.cluster.say(NodeId(0), NodeEvent::Note(Note::Leading { term: 1 }));
+        run.until(elected_ms);
+        run.cluster.say(NodeId(1), NodeEvent::Note(Note::Leading { term: 2 }));
+        run.until(MAIN_PHASE_MS);
+        assert_eq!(run.steps(Step::Healed)[0].0 / 100 * 100, healed_ms, "{elected_ms}");
+    }
 }
 
 #[test]

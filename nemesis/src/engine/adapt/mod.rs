@@ -15,7 +15,9 @@ use super::timetable::{begin_planned, is_replaceable};
 use super::{Engine, Happened, ServiceReport, Step};
 use crate::catalogue::{self, Class, Entry};
 use crate::cluster::{Cluster, Skip, Speed, Stage};
+use crate::fault::Fault;
 use crate::plan::PlannedFault;
+use crate::shape::Shape;
 use rest::Rest;
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
@@ -30,6 +32,10 @@ const ATTEMPTS_MAX: u32 = 3;
 
 /// The pause before a fault without effect is tried again.
 const RETRY_AFTER_MS: u64 = 200;
+
+/// The opening isolates the leader until another has led for a moment, but no longer than this.
+const FAILOVER_MS_MAX: u64 = 30_000;
+const AFTER_FAILOVER_MS: u64 = 1000;
 
 /// What the engine may change of its plan.
 #[derive(Clone, Debug, Default)]
@@ -80,6 +86,8 @@ struct Attempt {
     fault: Queued,
     /// Whether its kind had not taken effect before.
     is_first: bool,
+    /// The leader that it isolates until another one has taken over.
+    isolated_leader: Option<NodeId>,
 }
 
 /// The plan as it has become, and what was learned about the cluster.
@@ -211,10 +219,25 @@ impl Schedule {
         cluster.speed.iter_mut().for_each(|speed| speed.begin_poll(gap_ms));
         self.boot_ms += if cluster.is_any_booting() { gap_ms } else { 0 };
         self.rest.expire(now_ms);
+        self.await_failover(cluster, now_ms);
         // Otherwise the faults that have become due meanwhile would all begin at once.
         let is_due = |it: &Queued| it.planned.start_ms + self.delay_ms < now_ms;
         if self.is_holding_back() && self.queue.iter().any(is_due) {
             self.delay_ms += gap_ms;
+        }
+    }
+
+    /// An isolation that ends before the failure detector fires shows nothing about a failover.
+    fn await_failover(&self, cluster: &mut Cluster, now_ms: u64) {
+        let limit_ms = FAILOVER_MS_MAX.min(self.settings.main_phase_ms / 2);
+        for (id, Attempt { fault, isolated_leader, .. }) in &self.attempts {
+            let has_same_leader = |old| cluster.leaders.current.is_none_or(|(it, _)| it == old);
+            if isolated_leader.is_some_and(has_same_leader)
+                && cluster.find(*id).is_some_and(|it| it.stage == Stage::Holding)
+            {
+                let stop_ms = (now_ms + AFTER_FAILOVER_MS).min(fault.planned.start_ms + limit_ms);
+                cluster[*id].stop_ms = stop_ms.max(fault.planned.stop_ms);
+            }
         }
     }
 
@@ -274,8 +297,10 @@ impl Schedule {
             (seen["does"], seen["length_ms"]) = (json!(planned.does), length_ms.into());
             seen["replaces"] = std::mem::replace(&mut planned.id, cluster.next_id()).into();
         }
+        let awaits_failover = fault.is_opening && planned.does == Fault::Partition(Shape::Leader);
+        let isolated_leader = cluster.running_leader().filter(|_| awaits_failover).map(|it| it.0);
         begin_planned(cluster, planned.clone(), seen, None);
-        self.attempts.insert(fault.planned.id, Attempt { fault, is_first });
+        self.attempts.insert(fault.planned.id, Attempt { fault, is_first, isolated_leader });
         true
     }
 
@@ -293,7 +318,7 @@ impl Schedule {
         self.has_seen_leader |= cluster.leaders.current.is_some();
         for happened in &cluster.outbox.happened {
             let Happened::Fault { id, step, seen, .. } = happened else { continue };
-            if *step == Step::Healed && self.attempts.contains_key(id) {
+            if matches!(step, Step::Healed | Step::HealFailed) && self.attempts.contains_key(id) {
                 self.rest.begin(cluster.now_ms);
             }
             let Some(Attempt { fault, .. }) = self.attempts.get(id) else { continue };
