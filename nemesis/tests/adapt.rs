@@ -190,6 +190,13 @@ fn the_faults_of_an_opening_run_one_at_a_time() {
 }
 
 #[test]
+fn a_slow_system_gets_every_fault_of_its_opening() {
+    let plan = vec![fault("pause-one", 1000..1500), fault("pause-one", 2000..2500)];
+    let starts_ms = paced_starts_ms(plan, 1000..MAIN_PHASE_MS + 1000, 2500);
+    assert!(matches!(starts_ms[..], [1000, second] if second > MAIN_PHASE_MS), "{starts_ms:?}");
+}
+
+#[test]
 fn an_opening_isolates_the_leader_until_another_has_led_for_a_second() {
     for (elected_ms, healed_ms) in [(1200, 3000), (3500, 4500), (9000, 6000)] {
         let mut adaptation = Adaptation::default();

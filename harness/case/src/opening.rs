@@ -45,6 +45,11 @@ impl TestCase {
         self.opening().last().map_or(0, |last| last.stop_ms)
     }
 
+    /// Whether `--time` leaves no room for the opening that was asked for.
+    pub fn is_too_short_for_opening(&self) -> bool {
+        self.spec.opening && !self.opening_faults().is_empty() && self.opening().is_empty()
+    }
+
     /// A class that `--faults` does not select is left out, and a power failure counts as a kill.
     fn opening_faults(&self) -> Vec<(&'static Entry, Fault)> {
         let roster = self.roster().without_spare_members();

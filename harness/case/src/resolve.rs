@@ -236,8 +236,8 @@ impl TestCase {
     /// The faults of the run, as drawn from the seed, among those that the environment offers.
     /// They follow the opening, if there is one.
     pub fn draw_plan(&self, offered: &[&'static Entry]) -> Result<Vec<PlannedFault>, Failure> {
-        let (mut plan, opening_ms) = (self.opening(), self.opening_ms());
-        let first_id = plan.len() as u32;
+        let mut plan = self.opening();
+        let (first_id, opening_ms) = (plan.len() as u32, plan.last().map_or(0, |it| it.stop_ms));
         let random =
             self.draw_random_plan(offered, self.spec.time.as_millis() as u64 - opening_ms)?;
         plan.extend(random.into_iter().map(|planned| PlannedFault {

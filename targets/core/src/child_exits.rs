@@ -19,9 +19,9 @@ pub struct ChildExit {
     pub exit: Exit,
     /// By the clock that stamps the node's log.
     pub unix_us: i64,
-    /// See [`PermanentChildren`].
+    /// Its command, if that is one of the [`PermanentChildren`].
     #[serde(default)]
-    pub is_permanent: bool,
+    pub permanent_command: Option<CommandHash>,
 }
 
 impl ChildExit {
@@ -57,13 +57,13 @@ impl PermanentChildren {
         self.has_served = true;
     }
 
-    /// Returns whether the child that has ended was a permanent one.
-    pub fn add_exit(&mut self, command: Option<CommandHash>, exit: Exit) -> bool {
-        let Some(command) = command else { return false };
+    /// Returns the command of the child that has ended, if it was a permanent one.
+    pub fn add_exit(&mut self, command: Option<CommandHash>, exit: Exit) -> Option<CommandHash> {
+        let command = command?;
         if !self.has_served || exit == Exit::Code(0) {
             self.commands.remove(&command);
         }
-        self.commands.contains(&command)
+        self.commands.get(&command).copied()
     }
 }
 
@@ -87,7 +87,7 @@ impl ChildExits {
         if child.exit == Exit::Code(0) {
             return;
         }
-        if child.is_permanent && matches!(child.exit, Exit::Code(_)) {
+        if child.permanent_command.is_some() && matches!(child.exit, Exit::Code(_)) {
             if self.permanent_errors.len() == EXITS_MAX {
                 self.permanent_errors.remove(EXITS_MAX / 2);
             }
@@ -120,12 +120,12 @@ mod tests {
         let [server, setup, poller, later] = [1, 2, 3, 4];
         let mut children = PermanentChildren::default();
         [server, setup, poller].into_iter().for_each(|it| children.add_running(it));
-        assert!(!children.add_exit(Some(setup), Exit::Code(1)));
+        assert_eq!(children.add_exit(Some(setup), Exit::Code(1)), None);
         children.node_serves();
         children.add_running(later);
-        assert!(!children.add_exit(Some(poller), Exit::Code(0)));
+        assert_eq!(children.add_exit(Some(poller), Exit::Code(0)), None);
         let failures = [Some(server), Some(setup), Some(poller), Some(later), None];
-        let are_permanent = failures.map(|command| children.add_exit(command, Exit::Code(1)));
-        assert_eq!(are_permanent, [true, false, false, false, false]);
+        let permanent = failures.map(|command| children.add_exit(command, Exit::Code(1)));
+        assert_eq!(permanent, [Some(server), None, None, None, None]);
     }
 }

@@ -174,7 +174,7 @@ impl ChildWatch {
         processes.retain(|id, process| match process.update(*id, events.is_some()) {
             Some(mut exit) if process.is_child => {
                 let permanent = permanent.entry(process.node).or_default();
-                exit.is_permanent = permanent.add_exit(process.command, exit.exit);
+                exit.permanent_command = permanent.add_exit(process.command, exit.exit);
                 exits.add(process.node, exit);
                 false
             }
@@ -357,7 +357,7 @@ impl Watched {
 }
 
 fn lost_exit(program: String, unix_us: i64) -> ChildExit {
-    ChildExit { program, exit: Exit::Unknown, unix_us, is_permanent: false }
+    ChildExit { program, exit: Exit::Unknown, unix_us, permanent_command: None }
 }
 
 /// Nothing for a process that has only forked, such as the handler of a connection: it has the

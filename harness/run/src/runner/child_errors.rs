@@ -8,13 +8,14 @@ use harness_case::TestCase;
 use nemesis::plan::WARM_UP_MS;
 use regex::bytes::Regex;
 use std::collections::BTreeSet;
-use targets_core::child_exits::ChildExit;
+use targets_core::child_exits::{ChildExit, CommandHash};
 use targets_core::links::NodeId;
 
 pub(super) struct ChildErrors {
     ignored: Vec<Regex>,
-    /// The programs that fail even in the baseline, as a loop that polls for something does.
-    ordinary: BTreeSet<(NodeId, String)>,
+    /// The commands that fail even in the baseline, as a loop that polls for something does. The
+    /// program is not enough, since a helper and the server may share an interpreter.
+    ordinary: BTreeSet<(NodeId, CommandHash)>,
 }
 
 impl ChildErrors {
@@ -33,7 +34,7 @@ impl ChildErrors {
         let (model, Exit::Code(code)) = (history.model(), child.exit) else { return None };
         let warm_ns = model.phase_start(Phase::Main)?.time_ns + WARM_UP_MS * 1_000_000;
         let baseline_end_ns = model.first_fault().map_or(warm_ns, |at| at.time_ns.min(warm_ns));
-        let process = (node, child.program.clone());
+        let process = (node, child.permanent_command?);
         if time_ns < baseline_end_ns || self.ordinary.contains(&process) {
             self.ordinary.insert(process);
             return None;

@@ -102,6 +102,11 @@ pub fn run_test(case: &TestCase, run: &RunDir, site: &Site) -> Result<Ending, Fa
         warnings
             .not_tested(Reason::Unsupported, [harness_case::backends::not_injected(&why, &names)]);
     }
+    let without_opening = "the faults of the opening, because --time is too short for them";
+    warnings.not_tested(
+        Reason::NotInjected,
+        case.is_too_short_for_opening().then(|| without_opening.to_owned()),
+    );
     warnings::add_ignored_settings(&mut warnings, &case);
     warnings::add_planned_lengths(&mut warnings, &case);
     let trial = Trial {

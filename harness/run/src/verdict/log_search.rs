@@ -265,7 +265,7 @@ mod tests {
                 search("ignore-panic=idle", "db: db.c:7: run: Assertion `idle' failed.");
             for exit in signals.iter().copied().map(Exit::Signal) {
                 let program = "db".to_owned();
-                found.add_child_exit(&ChildExit { program, exit, unix_us: 0, is_permanent: false });
+                found.add_child_exit(&ChildExit { program, exit, unix_us: 0, permanent_command: None });
             }
             assert_eq!(found.failures.values().flatten().count(), crashes, "{signals:?}");
         }
@@ -301,7 +301,7 @@ mod tests {
                     program,
                     exit: Exit::Code(1),
                     unix_us,
-                    is_permanent: false,
+                    permanent_command: None,
                 });
             }
             assert_eq!(found.failures[&None][0].1.kind.is_some(), is_fatal, "{seconds:?}");

@@ -84,7 +84,7 @@ impl Queued {
 #[derive(Debug)]
 struct Attempt {
     fault: Queued,
-    /// Whether its kind had not taken effect before.
+    /// Whether it is part of the opening, or its kind had not taken effect before.
     is_first: bool,
     /// The leader that it isolates until another one has taken over.
     isolated_leader: Option<NodeId>,
@@ -196,7 +196,7 @@ impl<E: Environment> Engine<E> {
             attempt.is_first && (holds || !schedule.effective.contains_key(id))
         };
         schedule.attempts.iter().any(is_unfinished)
-            || schedule.queue.iter().any(|it| schedule.is_outstanding(it.entry))
+            || schedule.queue.iter().any(|it| schedule.is_owed(it))
     }
 
     /// Whether the main phase should go on, because the boots of hosts do not count as its time.
@@ -239,6 +239,11 @@ impl Schedule {
                 cluster[*id].stop_ms = stop_ms.max(fault.planned.stop_ms);
             }
         }
+    }
+
+    /// Whether the main phase is extended for it. An opening may have one kind for each node.
+    fn is_owed(&self, fault: &Queued) -> bool {
+        fault.is_opening || self.is_outstanding(fault.entry)
     }
 
     pub(super) fn awaits_work(&self) -> bool {
@@ -289,7 +294,7 @@ impl Schedule {
             }
         }
         self.queue.remove(position);
-        let (is_first, length_ms) = (self.is_outstanding(fault.entry), fault.length_ms());
+        let (is_first, length_ms) = (self.is_owed(&fault), fault.length_ms());
         let planned = &mut fault.planned;
         (planned.start_ms, planned.stop_ms) = (cluster.now_ms, cluster.now_ms + length_ms);
         let mut seen = Value::Null;

@@ -22,8 +22,7 @@ impl Schedule {
         }
         let mut queue = std::mem::take(&mut self.queue);
         queue.retain(|it| {
-            cluster.now_ms + it.length_ms() / 2 <= self.settings.main_phase_ms
-                || self.is_outstanding(it.entry)
+            cluster.now_ms + it.length_ms() / 2 <= self.settings.main_phase_ms || self.is_owed(it)
         });
         self.queue = queue;
         if self.is_holding_back() {

@@ -22,7 +22,7 @@ enum State {
     #[default]
     Rested,
     /// The work counts from the moment at which both reads and writes are served again.
-    Waiting { since_ms: u64, answers_at_recovery: Option<u64> },
+    Waiting { since_ms: u64, answers_at_recovery: Option<u64>, is_baseline: bool },
     /// A wait has expired. No other begins until the system serves, so a dead one costs only one.
     Unresponsive { since_ms: u64 },
 }
@@ -30,15 +30,14 @@ enum State {
 impl Rest {
     /// It begins at once, so that the first fault waits for a baseline.
     pub(super) fn new(work: Option<u64>, main_phase_ms: u64) -> Self {
-        let mut rest =
-            Self { work, limit_ms: WAIT_MS_MAX.min(main_phase_ms), state: State::Rested };
-        rest.begin(0);
-        rest
+        let baseline = State::Waiting { since_ms: 0, answers_at_recovery: None, is_baseline: true };
+        let state = if work.is_some() { baseline } else { State::Rested };
+        Self { work, limit_ms: WAIT_MS_MAX.min(main_phase_ms), state }
     }
 
     pub(super) fn begin(&mut self, now_ms: u64) {
         if self.work.is_some() && !matches!(self.state, State::Unresponsive { .. }) {
-            self.state = State::Waiting { since_ms: now_ms, answers_at_recovery: None };
+            self.state = State::Waiting { since_ms: now_ms, answers_at_recovery: None, is_baseline: false };
         }
     }
 
@@ -57,9 +56,9 @@ impl Rest {
 
     pub(super) fn observe(&mut self, report: ServiceReport) {
         match &mut self.state {
-            State::Waiting { since_ms, answers_at_recovery } if report.served_ms > *since_ms => {
+            State::Waiting { since_ms, answers_at_recovery, is_baseline } if report.served_ms > *since_ms => {
                 let done = report.answers - *answers_at_recovery.get_or_insert(report.answers);
-                let factor = if *since_ms == 0 { BASELINE_FACTOR } else { 1 };
+                let factor = if *is_baseline { BASELINE_FACTOR } else { 1 };
                 if Some(done / factor) >= self.work {
                     self.state = State::Rested;
                 }

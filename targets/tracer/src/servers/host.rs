@@ -124,9 +124,9 @@ impl ServerWorld {
             ChildEvent::Executed(command) => permanent.add_running(command),
             ChildEvent::Exited { program, command, status } => {
                 let exit = decode_wait_status(status);
-                let is_permanent = permanent.add_exit(command, exit);
+                let permanent_command = permanent.add_exit(command, exit);
                 let unix_us = ProgramOutput::unix_us(self.now_ns);
-                let exit = ChildExit { program, exit, unix_us, is_permanent };
+                let exit = ChildExit { program, exit, unix_us, permanent_command };
                 self.output.child_exits.add(NodeId(at as u8), exit);
             }
         }
