@@ -1,6 +1,6 @@
 """A client of one RabbitMQ server: an operation a line, as docs/guides/write-a-client.md has it.
 
-    client.py ADDRESS QUEUE-TYPE    a queue for each key, which is a set: messages are its elements
+    client.py ADDRESS QUEUE-TYPE    a queue for each key, which can also be used as a set
 
 A message that was confirmed is in the queue. Any other answer, and silence: nobody knows. A read
 takes all messages, and closes its channel, which puts them back.
@@ -47,7 +47,12 @@ def perform(f, key, value):
     if kind == "quorum" and int(connection._impl.server_properties["version"].split(".")[0]) >= 4:
         arguments["x-delivery-limit"] = -1
     publisher.queue_declare(queue, durable=True, arguments=arguments)
-    if f == "add":
+    if f == "dequeue":
+        delivery, _, body = publisher.basic_get(queue)
+        if delivery:
+            publisher.basic_ack(delivery.delivery_tag)
+        return {"type": "ok", "value": int(body) if delivery else None}
+    if f in ("add", "enqueue"):
         lasting = pika.BasicProperties(delivery_mode=2)
         publisher.basic_publish("", queue, str(value), lasting, mandatory=True)
         return {"type": "ok"}

@@ -1,7 +1,7 @@
 //! What a workload's history is asked, and who answers.
 
 use checkers::consistency::{self, Consistency};
-use checkers::invariants::{self, Invariant};
+use checkers::invariants::{self, DeliveryClaim, Invariant};
 use checkers_core::budget::Budget;
 use checkers_core::history::History;
 use checkers_core::verdict::{Judgement, Verdict};
@@ -37,6 +37,12 @@ impl Question {
         budget: &Budget<'_>,
     ) -> Judgement {
         match self {
+            Self::Linearizable(object) if let Some(delivery) = DeliveryClaim::from_name(model) => {
+                match object {
+                    Object::Log => delivery.check_logs(claim, history),
+                    _ => delivery.check_queues(claim, history),
+                }
+            }
             Self::Linearizable(object) => match Consistency::from_name(model) {
                 // A system of somebody's own may claim less than one order that respects real time.
                 Some(weaker) => {

@@ -223,6 +223,10 @@ pub const OF_WORKLOADS: &[CheckRow] = &[
          elements (tribunal list models)",
     ),
     CheckRow::new(
+        "delivery",
+        "a queue or a log delivers its messages as often and in the order that it claims",
+    ),
+    CheckRow::new(
         "exactly-once",
         "transactions on a topic are atomic, and its consumer group consumes each record \
          exactly once",

@@ -77,6 +77,10 @@ const SKIPPED_FIGURE: &str = "skipped";
 /// The name of a rule that was violated, in a check with several. Such figures are not shown.
 pub const VIOLATED_FIGURE: &str = "violated";
 
+/// The figure of a violated consistency model that names the strongest one that held.
+#[doc(hidden)]
+pub const HELD_FIGURE: &str = "strongest claim that held";
+
 impl Serialize for Judgement {
     fn serialize<S: serde::Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         #[derive(Serialize)]

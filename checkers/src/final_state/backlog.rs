@@ -11,16 +11,26 @@ use checkers_core::words::seconds;
 const EXTENSION_FACTOR_MAX: u64 = 10;
 
 /// The checkers that take the final reads for the state in which the system ends.
-const FINAL_READ_CHECKERS: [&str; 8] =
-    ["set", "set-full", "broadcast", "kafka", "counter", "bank", "agreement", "convergence"];
+const FINAL_READ_CHECKERS: [&str; 9] = [
+    "set",
+    "set-full",
+    "broadcast",
+    "kafka",
+    "counter",
+    "bank",
+    "agreement",
+    "convergence",
+    "delivery",
+];
 
 /// Their violations that no delay explains.
-const LASTING_VIOLATIONS: [&str; 14] = [
+const LASTING_VIOLATIONS: [&str; 15] = [
     "unexpected",
     "failed-seen",
     "seen-early",
     "duplicated",
     "duplicate",
+    "out-of-order",
     "phantom",
     "inconsistent-offsets",
     "G1a",

@@ -73,14 +73,25 @@ impl<'a> Complaints<'a> {
         self,
         invariant: Invariant,
         claim: &str,
+        figures: Vec<(String, String)>,
+        otherwise: Verdict,
+    ) -> Judgement {
+        let unsupported = Unsupported::of(self.history, invariant);
+        self.judgement_with(&unsupported, claim, figures, otherwise)
+    }
+
+    /// The same for the checker that does not support these operations.
+    pub(super) fn judgement_with(
+        self,
+        unsupported: &Unsupported<'_>,
+        claim: &str,
         mut figures: Vec<(String, String)>,
         otherwise: Verdict,
     ) -> Judgement {
         figures
             .extend(self.kinds.iter().map(|kind| (kind.name.to_owned(), kind.count.to_string())));
-        let unsupported = Unsupported::of(self.history, invariant);
         let first = self.kinds.iter().flat_map(|kind| &kind.samples).next();
-        let verdict = match (self.evidence(&unsupported), first) {
+        let verdict = match (self.evidence(unsupported), first) {
             (Some(evidence), _) => {
                 figures
                     .extend(self.kinds.iter().map(|it| (VIOLATED_FIGURE.into(), it.name.into())));
@@ -91,7 +102,7 @@ impl<'a> Complaints<'a> {
             },
             (None, None) => otherwise,
         };
-        let (checker, claim) = (invariant.name().to_owned(), claim.to_owned());
+        let (checker, claim) = (unsupported.checker.to_owned(), claim.to_owned());
         let mut judgement = Judgement { checker, claim, verdict, figures };
         unsupported.qualify(&mut judgement);
         judgement

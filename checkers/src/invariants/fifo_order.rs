@@ -34,17 +34,17 @@ use rustc_hash::FxHashMap;
 
 /// A value that was enqueued once: when it came in and went out, by indices of events.
 #[derive(Clone, Copy, Debug)]
-struct Passage<'a> {
-    life: Life<'a>,
-    put: Put,
+pub(super) struct Passage<'a> {
+    pub(super) life: Life<'a>,
+    pub(super) put: Put,
     /// The take that ended first; nothing if nobody took it.
-    take: Option<Take>,
+    pub(super) take: Option<Take>,
     /// It was in by then.
-    in_by: usize,
+    pub(super) in_by: usize,
     /// Nobody had asked for it before.
-    out_from: usize,
+    pub(super) out_from: usize,
     /// It was out by then.
-    out_by: usize,
+    pub(super) out_by: usize,
 }
 
 pub(super) fn check(claim: &str, history: &History, options: &super::Options) -> Judgement {
@@ -84,7 +84,7 @@ pub(super) fn check(claim: &str, history: &History, options: &super::Options) ->
 }
 
 /// The values that were enqueued once, and how many were enqueued more often.
-fn passages<'a>(queues: &'a Queues<'_>) -> (Vec<Passage<'a>>, u64) {
+pub(super) fn passages<'a>(queues: &'a Queues<'_>) -> (Vec<Passage<'a>>, u64) {
     let mut twice = 0;
     let mut all = Vec::new();
     for life in queues.lives() {
@@ -178,8 +178,7 @@ impl Order<'_> {
         let stays = |passage: &&Passage<'_>| passage.take.is_none() && passage.in_by < began;
         let lost: Vec<&Passage<'_>> = passages.iter().filter(stays).collect();
         let state = self.queues.queues.get(&first.life.queue).copied().unwrap_or_default();
-        let excused = if state.unknown_drains > 0 { u64::MAX } else { state.unknown_takes };
-        let excused = excused.min(lost.len() as u64) as usize;
+        let excused = state.unknown_consumption().min(lost.len());
         if excused > 0 {
             self.doubts.add(format!(
                 "{excused} skipped values may have been consumed by {} indeterminate dequeues and \

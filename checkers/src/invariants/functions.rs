@@ -48,13 +48,24 @@ impl Invariant {
 pub(super) struct Unsupported<'a> {
     history: &'a History,
     invariant: Invariant,
+    pub(super) checker: &'static str,
+    supported: &'static [&'static str],
     operations: Vec<Operation>,
 }
 
 impl<'a> Unsupported<'a> {
     pub(super) fn of(history: &'a History, invariant: Invariant) -> Self {
-        let known: Vec<Symbol> =
-            invariant.functions().iter().filter_map(|f| history.symbols.get(f)).collect();
+        Self::among(history, invariant, invariant.name(), invariant.functions())
+    }
+
+    /// The same for a checker whose violations are named like those of this invariant.
+    pub(super) fn among(
+        history: &'a History,
+        invariant: Invariant,
+        checker: &'static str,
+        supported: &'static [&'static str],
+    ) -> Self {
+        let known: Vec<Symbol> = supported.iter().filter_map(|f| history.symbols.get(f)).collect();
         // Long fork reads micro-operations whatever their function is.
         let is_transaction = |op: &Operation| match history.events()[op.invoke_index()].value {
             Value::Interned(value) if invariant == Invariant::LongFork => {
@@ -64,7 +75,7 @@ impl<'a> Unsupported<'a> {
         };
         let all = history.operations().iter().copied();
         let operations = all.filter(|op| !known.contains(&op.f()) && !is_transaction(op)).collect();
-        Self { history, invariant, operations }
+        Self { history, invariant, checker, supported, operations }
     }
 
     /// Those that may have changed or returned data.
@@ -104,7 +115,7 @@ impl<'a> Unsupported<'a> {
             return;
         }
         let named = self.describe();
-        let (name, known) = (self.invariant.name(), self.invariant.functions().join(", "));
+        let (name, known) = (self.checker, self.supported.join(", "));
         let reason = format!(
             "not checked: {named}; {name} supports {known}; pass --map-function FROM=TO for a \
              synonym, or --ignore-function NAME if it does not affect the invariant"

@@ -17,6 +17,7 @@ mod broadcast;
 mod causal_reverse;
 mod complaint;
 mod counter;
+mod delivery;
 mod fenced_locks;
 mod fifo_order;
 mod functions;
@@ -36,6 +37,7 @@ mod total_queue;
 mod unique_ids;
 
 use complaint::Complaints;
+pub use delivery::DeliveryClaim;
 
 use checkers_core::history::History;
 use checkers_core::verdict::Judgement;

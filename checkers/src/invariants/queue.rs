@@ -1,4 +1,4 @@
-//! The lives of the values of queues: what `total-queue` and `fifo-order` look at.
+//! The lives of the values of queues: what `total-queue`, `fifo-order` and `delivery` look at.
 //!
 //! | operation | argument | answer |
 //! |---|---|---|
@@ -20,7 +20,7 @@ use super::subject::show;
 use checkers_core::history::pairing::Operation;
 use checkers_core::history::{EventType, History, Symbol, Value};
 use checkers_core::nearly_sorted::NearlySorted;
-use rustc_hash::FxHashMap;
+use rustc_hash::{FxHashMap, FxHashSet};
 
 /// So many operations of one value are shown.
 const SHOWN_MAX: usize = 4;
@@ -38,8 +38,8 @@ pub(super) struct Put {
 pub(super) struct Take {
     value: u32,
     pub(super) op: Operation,
-    /// Its place among the values that the same drain took.
-    pub(super) place: u32,
+    /// Its place among the values that the same drain took, or its offset in a log.
+    pub(super) place: i64,
 }
 
 /// What the history does with its queues.
@@ -51,6 +51,7 @@ pub(super) struct Queues<'h> {
     puts: Vec<Put>,
     takes: Vec<Take>,
     pub(super) queues: FxHashMap<Option<Symbol>, Queue>,
+    pub(super) are_logs: bool,
 }
 
 /// What is known of a queue beside its values.
@@ -62,6 +63,13 @@ pub(super) struct Queue {
     pub(super) unknown_drains: u64,
     /// The last operation that found it empty.
     pub(super) emptied: Option<Operation>,
+}
+
+impl Queue {
+    /// How many values its operations with an unknown result may have taken.
+    pub(super) fn unknown_consumption(self) -> usize {
+        if self.unknown_drains > 0 { usize::MAX } else { self.unknown_takes as usize }
+    }
 }
 
 /// What was done with one value.
@@ -108,9 +116,49 @@ impl<'h> Queues<'h> {
                 None => {}
             }
         }
-        queues.puts.sort_nearly_sorted_by_key(|put| put.value);
-        queues.takes.sort_nearly_sorted_by_key(|take| take.value);
-        queues
+        queues.sorted()
+    }
+
+    /// Reads logs as queues in which a value is taken once for each offset at which it is polled. A
+    /// log is found empty by polls from the index `final_from` on that lead from its start to its
+    /// end.
+    pub(super) fn read_logs(history: &'h History, final_from: usize, doubts: &mut Doubts) -> Self {
+        let mut logs = Self { are_logs: true, ..Self::default() };
+        let (mut seen, mut read_until) = (FxHashSet::default(), FxHashMap::default());
+        let [append, poll] = ["append", "poll"].map(|name| history.symbols.get(name));
+        for done in operations(history) {
+            if Some(done.invoke.f) == append {
+                logs.enqueue(history, &done, doubts);
+            }
+            let Some(answer) = done.answer().filter(|_| Some(done.invoke.f) == poll) else {
+                continue;
+            };
+            let Some(entries) = log_entries(history, answer) else {
+                doubts.misfit(history, done.last_index(), "a list of offsets with their values");
+                continue;
+            };
+            let (log, until) = (logs.names.number(done.key()), read_until.entry(done.key()));
+            let (until, from) = (until.or_insert(0), Item::of(history, done.invoke.value).int());
+            if done.op.invoke_index() >= final_from && from.is_some_and(|from| from <= *until) {
+                match entries.last() {
+                    Some((offset, _)) => *until = offset.saturating_add(1).max(*until),
+                    None => logs.queue(&done).emptied = Some(done.op),
+                }
+            }
+            for (place, item) in entries {
+                let value = logs.values.number(log as u32, item);
+                if seen.insert((value, place)) {
+                    logs.takes.push(Take { value, op: done.op, place });
+                }
+            }
+        }
+        logs.sorted()
+    }
+
+    fn sorted(mut self) -> Self {
+        self.puts.sort_nearly_sorted_by_key(|put| put.value);
+        self.takes.sort_nearly_sorted_by_key(|take| take.value);
+        self
     }
 
     fn enqueue(&mut self, history: &'h History, done: &Done<'_>, doubts: &mut Doubts) {
@@ -205,32 +253,54 @@ impl<'h> Queues<'h> {
 
     /// Complains of values that nobody put in, and of those that were taken too often.
     pub(super) fn complain(&self, history: &History, complaints: &mut Complaints<'_>) {
+        self.complain_of_unexpected(history, complaints);
+        self.complain_of_duplicates(history, complaints);
+    }
+
+    pub(super) fn complain_of_unexpected(
+        &self,
+        history: &History,
+        complaints: &mut Complaints<'_>,
+    ) {
+        let [put_name, was_put, was_taken] = self.verbs();
         for life in self.lives() {
             let Some(first) = life.takes.iter().map(|take| ended(take.op)).min() else { continue };
-            let began = life.puts.iter().find(|put| put.outcome != EventType::Fail);
-            let add = |complaints: &mut Complaints<'_>, kind, why: &str| {
-                complaints.add(kind, key(history, life.queue), life.shown(), || {
-                    format!("{} was dequeued{why}", self.show(&life))
-                });
+            let why = match life.puts.iter().find(|put| put.outcome != EventType::Fail) {
+                None if life.puts.is_empty() => format!(", but never {was_put}"),
+                None => format!(", although its {put_name} failed"),
+                Some(put) if first < put.op.invoke_index() => format!(" before it was {was_put}"),
+                Some(_) => continue,
             };
+            complaints.add("unexpected", key(history, life.queue), life.shown(), || {
+                format!("{} was {was_taken}{why}", self.show(&life))
+            });
+        }
+    }
+
+    pub(super) fn complain_of_duplicates(
+        &self,
+        history: &History,
+        complaints: &mut Complaints<'_>,
+    ) {
+        let [_, was_put, was_taken] = self.verbs();
+        for life in self.lives().filter(|life| life.takes.len() > 1) {
             let attempted = life.attempted();
-            match began {
-                None if life.puts.is_empty() => {
-                    add(complaints, "unexpected", ", but never enqueued");
-                }
-                None => add(complaints, "unexpected", ", although its enqueue failed"),
-                Some(put) if first < put.op.invoke_index() => {
-                    add(complaints, "unexpected", " before it was enqueued");
-                }
-                Some(_) => {}
+            for times in attempted.max(1) + 1..=life.takes.len() {
+                complaints.add("duplicated", key(history, life.queue), life.shown(), || {
+                    format!(
+                        "{} was {was_taken} more often than it was {was_put}: {times} times \
+                         versus {attempted}",
+                        self.show(&life)
+                    )
+                });
             }
-            for extra in attempted.max(1)..life.takes.len() {
-                let why = format!(
-                    " more often than it was enqueued: {} times versus {attempted}",
-                    extra + 1
-                );
-                add(complaints, "duplicated", &why);
-            }
+        }
+    }
+
+    fn verbs(&self) -> [&'static str; 3] {
+        match self.are_logs {
+            true => ["append", "appended", "found in the log"],
+            false => ["enqueue", "enqueued", "dequeued"],
         }
     }
 
@@ -239,6 +309,18 @@ impl<'h> Queues<'h> {
         let seen = |life: &Life<'_>| life.takes.len().min(life.attempted());
         self.lives().map(|life| seen(&life).saturating_sub(life.acknowledged())).sum()
     }
+}
+
+/// The offsets and the values that a poll has returned.
+fn log_entries(history: &History, answer: Value) -> Option<Vec<(i64, Item<'_>)>> {
+    if answer == Value::Nil {
+        return Some(Vec::new());
+    }
+    let entries = Item::of(history, answer).items()?.map(|entry| {
+        let mut parts = entry.items()?;
+        Some((parts.next()?.int()?, parts.next()?))
+    });
+    entries.collect()
 }
 
 /// The index of the event that ends an operation; that of one that never ends is beyond all.

@@ -43,19 +43,15 @@ pub(super) fn check(claim: &str, history: &History, options: &super::Options) ->
 
 /// What a queue does not give back.
 #[derive(Debug, Default)]
-struct Missing {
+pub(super) struct Missing {
     /// Values, by their number, that were inside when the queue was found empty.
-    lost: Vec<u32>,
+    pub(super) lost: Vec<u32>,
     /// Values that nobody looked for.
-    left: u64,
+    pub(super) left: u64,
 }
 
-fn lost(
-    history: &History,
-    queues: &Queues<'_>,
-    complaints: &mut super::Complaints<'_>,
-    doubts: &mut Doubts,
-) {
+/// A queue counts as found empty only by an operation from the index `final_from` on.
+pub(super) fn missing(queues: &Queues<'_>, final_from: usize) -> BTreeMap<Option<Symbol>, Missing> {
     let mut missing: BTreeMap<Option<Symbol>, Missing> = BTreeMap::new();
     let state = |queue| queues.queues.get(&queue).copied().unwrap_or_default();
     for (number, life) in (0..).zip(queues.lives()) {
@@ -67,18 +63,26 @@ fn lost(
         let acknowledged = life.puts.iter().filter(|put| put.outcome == EventType::Ok);
         let last = acknowledged.map(|put| ended(put.op)).max().unwrap_or(usize::MAX);
         let missing = missing.entry(life.queue).or_default();
-        if emptied.is_some_and(|op| last < op.invoke_index()) {
+        if emptied.is_some_and(|op| last < op.invoke_index() && final_from <= op.invoke_index()) {
             missing.lost.extend(std::iter::repeat_n(number, count));
         } else {
             missing.left += count as u64;
         }
     }
+    missing
+}
+
+fn lost(
+    history: &History,
+    queues: &Queues<'_>,
+    complaints: &mut super::Complaints<'_>,
+    doubts: &mut Doubts,
+) {
+    let state = |queue| queues.queues.get(&queue).copied().unwrap_or_default();
     let mut wanted: Vec<u32> = Vec::new();
-    for (queue, Missing { lost, left }) in &missing {
+    for (queue, Missing { lost, left }) in &missing(queues, 0) {
         let Queue { unknown_takes, unknown_drains, .. } = state(*queue);
-        // Whatever a dequeue of unknown result took, it took one.
-        let excused = if unknown_drains > 0 { lost.len() as u64 } else { unknown_takes };
-        let excused = excused.min(lost.len() as u64) as usize;
+        let excused = state(*queue).unknown_consumption().min(lost.len());
         wanted.extend(&lost[excused..]);
         if excused > 0 {
             doubts.add(format!(

@@ -103,7 +103,8 @@ pub fn violations(
         all.push(with_whole(stale.unwrap_or(Signature::new(anomaly, needs_name.then_some(check)))));
     }
     // The smallest counterexample need not be the worst, so all reads are searched.
-    if let Some(model) = model.filter(|_| anomaly == Anomaly::Inconsistent) {
+    // The check of deliveries has done that, and may allow duplicates.
+    if let Some(model) = model.filter(|_| anomaly == Anomaly::Inconsistent && check != "delivery") {
         let reads = values::impossible_reads(history, model).into_iter();
         all.splice(
             0..0,

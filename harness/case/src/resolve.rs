@@ -2,6 +2,7 @@
 
 use super::{CaseDraft, TestCase, nodes, scenarios};
 use crate::backends::{Selection, why_never};
+use checkers::invariants::DeliveryClaim;
 use checkers::liveness;
 use checkers_core::service::effects::SUBMIT;
 use harness_config::checks::{Checks, ChecksError};
@@ -223,7 +224,8 @@ impl TestCase {
 
     fn parse_checks(&self) -> Result<Checks, ChecksError> {
         let is_durable = self.target.system.is_durable(&|name| last_value(&self.options, name));
-        Checks::new(&self.spec.checks, is_durable)
+        let may_lose = DeliveryClaim::from_name(self.claim).is_some_and(DeliveryClaim::allows_loss);
+        Checks::new(&self.spec.checks, is_durable && !may_lose)
     }
 
     /// The workload's generators.

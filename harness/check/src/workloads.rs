@@ -2,6 +2,7 @@
 
 use super::answer::Answer;
 use super::question;
+use checkers::invariants::DeliveryClaim;
 use checkers_core::history::History;
 use harness_case::cli::check::CheckArgs;
 use harness_config::claim;
@@ -15,7 +16,9 @@ use workloads::eventual::EVENTUAL;
 /// The workload that the flags ask for, if they ask for no general model.
 pub(super) fn named_by(args: &CheckArgs) -> Option<&'static Workload> {
     let name = args.model.as_deref()?;
-    match args.consistency == [EVENTUAL] {
+    let is_of_workloads =
+        |claim: &str| claim == EVENTUAL || DeliveryClaim::from_name(claim).is_some();
+    match matches!(&args.consistency[..], [claim] if is_of_workloads(claim)) {
         true => {
             workloads::catalogue::workload(if name == "cas-register" { "register" } else { name })
         }

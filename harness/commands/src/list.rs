@@ -49,6 +49,8 @@ fn consistency() -> Vec<[String; 3]> {
     let objects =
         objects.into_iter().chain(Consistency::ALL.iter().map(|(n, _)| (*n, "registers")));
     let mut rows: Vec<_> = objects.map(|(name, of)| [name, of, ""].map(str::to_owned)).collect();
+    let deliveries = checkers::invariants::DeliveryClaim::names();
+    rows.extend(deliveries.map(|name| [name, "queues and logs", ""].map(str::to_owned)));
     // Of the others no anomaly speaks, so nothing can be held against them.
     for model in Model::ALL.iter().filter(|model| lattice::is_judged(**model)) {
         let also = match model {

@@ -2,6 +2,7 @@
 
 use crate::terminal::suggest;
 use checkers::consistency::Consistency;
+use checkers::invariants::DeliveryClaim;
 use checkers_transactions::lattice::{self, Model};
 use targets_systems::catalogue::Interface;
 use workloads::eventual::EVENTUAL;
@@ -11,7 +12,34 @@ use workloads::eventual::EVENTUAL;
 /// # Errors
 /// Nobody can judge that, in words for people.
 pub fn known(interface: Interface, claimed: Option<&str>) -> Result<&'static str, String> {
-    let known: Vec<&'static str> = match interface {
+    let known = of_interface(interface);
+    let Some(claimed) = claimed else { return Ok(known[0]) };
+    known.iter().copied().find(|name| *name == claimed).ok_or_else(|| {
+        suggest::unknown("claim", claimed, known.iter().copied(), "tribunal list consistency")
+    })
+}
+
+/// The claims that may hold although this one does not, the strongest first.
+pub fn alternatives(interface: Interface, violated: &str) -> Vec<&'static str> {
+    let mut claims = match interface {
+        // The evidence of an anomaly names them.
+        Interface::Txn => return Vec::new(),
+        Interface::Lock => {
+            return Vec::from_iter(["mutual-exclusion"].into_iter().filter(|it| *it != violated));
+        }
+        _ => of_interface(interface),
+    };
+    // A queue that is too weak for one claim about deliveries may keep any other.
+    if DeliveryClaim::from_name(violated).is_some() {
+        claims.retain(|it| *it != violated && DeliveryClaim::from_name(it).is_some());
+        return claims;
+    }
+    claims.into_iter().skip_while(|it| *it != violated).skip(1).collect()
+}
+
+/// The default comes first.
+fn of_interface(interface: Interface) -> Vec<&'static str> {
+    match interface {
         Interface::Kv => {
             let weaker = Consistency::ALL.iter().map(|(name, _)| *name);
             ["linearizable"].into_iter().chain(weaker).chain([EVENTUAL]).collect()
@@ -20,7 +48,11 @@ pub fn known(interface: Interface, claimed: Option<&str>) -> Result<&'static str
             let judged = Model::ALL.iter().filter(|model| lattice::is_judged(**model));
             ["strict-serializable"].into_iter().chain(judged.map(|model| model.name())).collect()
         }
-        Interface::Set | Interface::Counter | Interface::Log => vec!["linearizable", EVENTUAL],
+        Interface::Set | Interface::Counter => vec!["linearizable", EVENTUAL],
+        Interface::Queue => ["linearizable"].into_iter().chain(DeliveryClaim::names()).collect(),
+        Interface::Log => {
+            ["linearizable", EVENTUAL].into_iter().chain(DeliveryClaim::names()).collect()
+        }
         Interface::Lock => vec!["mutual-exclusion", "fenced", "versioned"],
         Interface::Bank => vec!["serializable", EVENTUAL],
         Interface::Commit => vec!["atomic"],
@@ -28,11 +60,7 @@ pub fn known(interface: Interface, claimed: Option<&str>) -> Result<&'static str
         Interface::Broadcast => vec![EVENTUAL],
         Interface::Commands => vec!["as-tested"],
         _ => vec!["linearizable"],
-    };
-    let Some(claimed) = claimed else { return Ok(known[0]) };
-    known.iter().copied().find(|name| *name == claimed).ok_or_else(|| {
-        suggest::unknown("claim", claimed, known.iter().copied(), "tribunal list consistency")
-    })
+    }
 }
 
 #[cfg(test)]

@@ -23,11 +23,13 @@ use tabled::settings::{Alignment, Modify, Style, object::Columns};
 const COUNTEREXAMPLE_LINES_MAX: usize = 12;
 
 /// How a checker worked, which only the report and `--json` show.
-const ENGINE_FIGURES: [&str; 4] = [
+const ENGINE_FIGURES: [&str; 5] = [
     "indeterminate operations that matter",
     "decided by",
     "configurations explored",
     checkers_core::verdict::VIOLATED_FIGURE,
+    // It has a line of its own.
+    checkers_core::verdict::HELD_FIGURE,
 ];
 
 /// Transactions of an anomaly in a counterexample.
@@ -228,7 +230,12 @@ fn closing_with(
     {
         let _ = writeln!(text, "{}", counterexample(evidence));
     }
-    let _ = writeln!(text, "{}\n", headline(verdict, judgements));
+    let _ = writeln!(text, "{}", headline(verdict, judgements));
+    let mut figures = judgements.iter().flat_map(|it| &it.figures);
+    if let Some((name, held)) = figures.find(|it| it.0 == checkers_core::verdict::HELD_FIGURE) {
+        let _ = writeln!(text, "  {name}: {held}");
+    }
+    text.push('\n');
     if let Verdict::Unknown { .. } = verdict {
         // The other reasons usually follow from the decisive one, and their remedies would mislead.
         let reasons = checkers_core::verdict::unknown_reasons(judgements);

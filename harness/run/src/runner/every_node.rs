@@ -131,8 +131,9 @@ impl EveryNode {
         let is_wanted = queues.iter().any(|queue| !queue.is_empty());
         let (time_ns, timeout_ns) =
             (begin_ns..begin_ns + self.round_ns_max, requirements.timeout_ms * MS);
-        (is_wanted && self.late_rounds <= LATE_ROUNDS_MAX)
-            .then(|| Round::new(queues, time_ns, timeout_ns))
+        let mut round = Round::new(queues, time_ns, timeout_ns);
+        round.drains = !requirements.reads_are_current;
+        (is_wanted && self.late_rounds <= LATE_ROUNDS_MAX).then_some(round)
     }
 }
 

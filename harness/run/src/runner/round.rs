@@ -28,6 +28,8 @@ pub(super) struct Round {
     /// The reads that are under way. Two of one key never overlap: some clients read a queue by
     /// taking its messages and putting them back.
     running: Vec<Op>,
+    /// Whether a dequeue is repeated until its queue is empty, for messages that come back late.
+    pub(super) drains: bool,
 }
 
 /// What a round wants next.
@@ -50,7 +52,14 @@ impl Round {
     /// These reads, by node, within this time. One that fails after `timeout_ns` has timed out.
     pub(super) fn new(reads: Vec<VecDeque<Op>>, time_ns: Range<u64>, timeout_ns: u64) -> Self {
         let queues = reads.into_iter().map(|ops| NodeQueue { ops, timeouts: 0 }).collect();
-        Self { queues, time_ns, timeout_ns, threads: Vec::new(), running: Vec::new() }
+        Self {
+            queues,
+            time_ns,
+            timeout_ns,
+            threads: Vec::new(),
+            running: Vec::new(),
+            drains: false,
+        }
     }
 
     pub(super) fn next(&mut self, now_ns: u64, free: &[ThreadId]) -> RoundStep {
@@ -89,6 +98,8 @@ impl Round {
         };
         if let Some(next) = result.and_then(|result| read_back::continuation(op, result)) {
             queue.ops.push_front(next);
+        } else if self.drains && op.f == "dequeue" && result.is_some_and(|it| *it != Datum::Nil) {
+            queue.ops.push_front(op.clone());
         }
         let has_timed_out = result.is_none() && now_ns - began_ns >= self.timeout_ns;
         queue.timeouts = if has_timed_out { queue.timeouts.saturating_add(1) } else { 0 };

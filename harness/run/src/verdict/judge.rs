@@ -311,7 +311,7 @@ pub fn judge_recorded(
     let checks =
         case.filter(|_| !record.predates_checks()).map_or_else(Checks::none, TestCase::checks);
     let mut run = Run::new(history, &claims, case, checks);
-    (run.faults, run.tolerates_backlog) = (faults, true);
+    (run.faults, run.is_stored) = (faults, true);
     let is_current = !record.predates_probes();
     run.defects
         .extend(case.into_iter().flat_map(|it| super::records::defects(it, history, is_current)));

@@ -265,7 +265,12 @@ mod tests {
                 search("ignore-panic=idle", "db: db.c:7: run: Assertion `idle' failed.");
             for exit in signals.iter().copied().map(Exit::Signal) {
                 let program = "db".to_owned();
-                found.add_child_exit(&ChildExit { program, exit, unix_us: 0, permanent_command: None });
+                found.add_child_exit(&ChildExit {
+                    program,
+                    exit,
+                    unix_us: 0,
+                    permanent_command: None,
+                });
             }
             assert_eq!(found.failures.values().flatten().count(), crashes, "{signals:?}");
         }

@@ -16,6 +16,7 @@
 
 use crate::verdict::run_checks;
 use checkers::consistency::Consistency;
+use checkers::invariants::DeliveryClaim;
 use checkers_core::budget::Budget;
 use checkers_core::crashes;
 use checkers_core::history::model::Exit;
@@ -84,7 +85,10 @@ impl Watch {
     pub(crate) fn for_case(case: &TestCase) -> Option<Self> {
         let StopOn::Violation = case.spec.stop_on?;
         // What is illegal in real time may be legal under a weaker promise.
-        if Consistency::from_name(case.claim).is_some() || case.claim == EVENTUAL {
+        if Consistency::from_name(case.claim).is_some()
+            || case.claim == EVENTUAL
+            || DeliveryClaim::from_name(case.claim).is_some()
+        {
             return None;
         }
         let questions = (case.workload.questions)(&case.settings());

@@ -37,7 +37,8 @@ impl Rest {
 
     pub(super) fn begin(&mut self, now_ms: u64) {
         if self.work.is_some() && !matches!(self.state, State::Unresponsive { .. }) {
-            self.state = State::Waiting { since_ms: now_ms, answers_at_recovery: None, is_baseline: false };
+            self.state =
+                State::Waiting { since_ms: now_ms, answers_at_recovery: None, is_baseline: false };
         }
     }
 
@@ -56,7 +57,9 @@ impl Rest {
 
     pub(super) fn observe(&mut self, report: ServiceReport) {
         match &mut self.state {
-            State::Waiting { since_ms, answers_at_recovery, is_baseline } if report.served_ms > *since_ms => {
+            State::Waiting { since_ms, answers_at_recovery, is_baseline }
+                if report.served_ms > *since_ms =>
+            {
                 let done = report.answers - *answers_at_recovery.get_or_insert(report.answers);
                 let factor = if *is_baseline { BASELINE_FACTOR } else { 1 };
                 if Some(done / factor) >= self.work {

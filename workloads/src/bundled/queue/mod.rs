@@ -4,8 +4,8 @@
 //! Every value is put into its queue once. Half of the operations take something out, so queues
 //! stay short and are found empty now and then.
 //!
-//! The invariants of queues are not asked: after a dequeue whose answer was lost they cannot tell
-//! whether it took the value that is missing. An order of all operations can.
+//! A linearizable queue is not asked for the invariants of queues: after a dequeue whose answer was
+//! lost they cannot tell whether it took the value that is missing. An order of all operations can.
 
 use crate::final_reads::{FinalReads, FinalReadsOptions};
 use crate::keyed::Keyed;

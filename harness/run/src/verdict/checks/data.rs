@@ -3,13 +3,14 @@
 use super::{CheckResult, Run, WithBudget};
 use crate::verdict::claims::{RunClaims, with_article};
 use crate::verdict::records::ModelResult;
+use checkers::invariants::DeliveryClaim;
 use checkers::ranges;
 use checkers_core::history::History;
 use checkers_core::history::fault_action::FaultKind;
 use checkers_core::ranges::ATOMIC_SCANS;
 use checkers_core::reason::Reason;
 use checkers_core::service::{Record, verify};
-use checkers_core::verdict::Judgement;
+use checkers_core::verdict::{HELD_FIGURE, Judgement, Verdict};
 use workloads::eventual::{EVENTUAL, questions_left};
 
 /// The figure of `durability` in a run whose writes never had to be on a disk.
@@ -29,18 +30,27 @@ pub(super) fn judge_workload(
     if properties.has_user_operations && declared.is_some_and(|it| it.checker.is_missing()) {
         return own.collect();
     }
-    let may_lag = run.tolerates_backlog && [EVENTUAL, "convergence"].contains(&run.claims.claim);
-    let conclude = |mut result: Judgement| {
+    let may_lag = [EVENTUAL, "convergence"].contains(&run.claims.claim)
+        || DeliveryClaim::from_name(run.claims.claim).is_some();
+    let mut results = judge_model(run.history, run.claims, &claim, with_budget);
+    if run.is_stored {
         if let Some(state) = run.final_state.as_ref().filter(|_| may_lag && !properties.has_scans) {
-            state.excuse_backlog(&mut result);
+            results.iter_mut().for_each(|result| state.excuse_backlog(result));
         }
+        let is_violated =
+            |result: &&mut Judgement| matches!(result.verdict, Verdict::Invalid { .. });
+        if let Some(violated) = results.iter_mut().find(is_violated) {
+            let held = super::weaker_claims::strongest_that_held(run, with_budget);
+            violated.figures.extend(held.map(|claim| (HELD_FIGURE.to_owned(), claim)));
+        }
+    }
+    let conclude = |result: Judgement| {
         // The requests of a test command are not recorded.
         let (name, has_requests) =
             (result.checker.clone(), !run.claims.workload.functions.is_empty());
         (name, if has_requests { run.of_answers(result) } else { result.into() })
     };
-    own.chain(judge_model(run.history, run.claims, &claim, with_budget).into_iter().map(conclude))
-        .collect()
+    own.chain(results.into_iter().map(conclude)).collect()
 }
 
 fn describe_claim(run: &Run<'_>) -> String {

@@ -8,6 +8,7 @@ mod evidence;
 mod nodes;
 mod procedures;
 mod result;
+mod weaker_claims;
 
 pub(crate) use data::SYNCING;
 pub(super) use data::judge_model;
@@ -71,8 +72,9 @@ pub(super) struct Run<'a> {
     settings: Checks,
     final_state: Option<FinalState>,
     pub(super) faults: Option<FaultCoverage>,
-    /// Whether a backlog withdraws the violation of an eventual model, as it does in stored runs.
-    pub(super) tolerates_backlog: bool,
+    /// In a stored run, a backlog withdraws the violation of an eventual model, and a violation
+    /// names the strongest claim that held.
+    pub(super) is_stored: bool,
     /// See [`super::records::defects`].
     pub(super) defects: BTreeMap<&'a str, String>,
 }
@@ -96,7 +98,7 @@ impl<'a> Run<'a> {
             settings,
             final_state,
             faults: None,
-            tolerates_backlog: false,
+            is_stored: false,
             defects: BTreeMap::new(),
         }
     }
