@@ -41,6 +41,9 @@ pub struct Heard<'a> {
     pub body: &'a [u8],
 }
 
+/// Gives the value of `{header:NAME}` or `{saved:NAME}`, from the two parts of the placeholder.
+pub(super) type LookUp<'a> = &'a dyn Fn(&str, &str) -> Option<String>;
+
 /// The rules of one operation.
 #[derive(Clone, Debug)]
 pub struct Table {
@@ -59,16 +62,16 @@ impl Table {
 
     /// What an answer means.
     pub fn outcome(&self, interface: Interface, op: &Op, heard: Heard<'_>) -> Outcome {
-        self.outcome_with(interface, op, heard, &|_| None, &|text| text)
+        self.outcome_with(interface, op, heard, &|_, _| None, &|text| text)
     }
 
-    /// The same, given the response's headers and what decodes a result.
+    /// The same, given the values of other placeholders and what decodes a result.
     pub(super) fn outcome_with(
         &self,
         interface: Interface,
         op: &Op,
         heard: Heard<'_>,
-        header: &dyn Fn(&str) -> Option<String>,
+        look_up: LookUp<'_>,
         decode: &dyn Fn(String) -> String,
     ) -> Outcome {
         let status = heard.status;
@@ -79,6 +82,10 @@ impl Table {
             Meaning::NeverDone if op.f == "cas" && is_success(status) => {
                 return Outcome::Fail("mismatch".into());
             }
+            // Checkers recognize a conflict by the exact text of its error.
+            Meaning::NeverDone if status < 500 => {
+                return Outcome::Fail(describe_status(status, "").into());
+            }
             Meaning::NeverDone => return Outcome::Fail(describe_status(status, &text).into()),
             Meaning::Open => return silence(interface, op, describe_status(status, &text)),
             Meaning::Unreadable => return unreadable(interface, op, &text),
@@ -86,8 +93,12 @@ impl Table {
         if (!shape::has_result(op.f) || op.f == DELETE) && interface != Interface::Commands {
             return Outcome::Ok(op.value.clone());
         }
-        let given =
-            extract(rule.result.as_deref().unwrap_or("{body}"), op, (&text, json.as_ref()), header);
+        let given = extract(
+            rule.result.as_deref().unwrap_or("{body}"),
+            op,
+            (&text, json.as_ref()),
+            look_up,
+        );
         let decoded = given.clone().map(decode);
         // Padding would push the damage out of the evidence.
         let shown = decoded.as_deref().filter(|_| decoded != given).unwrap_or(&text);
@@ -100,19 +111,14 @@ impl Table {
         self.classify(heard.status, &text, exact_json::parse(&text).ok().as_ref())
     }
 
+    /// Whether the entry that lists an answer has a condition; nothing if it is not listed.
+    pub(super) fn weight(&self, heard: Heard<'_>) -> Option<bool> {
+        let listed = [&self.ok, &self.fail].into_iter().filter_map(|it| best_rule(it, heard));
+        listed.map(|rule| rule.holds.is_some()).max()
+    }
+
     fn classify(&self, status: u16, text: &str, json: Option<&Value>) -> Meaning<'_> {
-        let holds = |rule: &&Rule| {
-            has_status(rule, status)
-                && rule.holds.as_ref().is_none_or(|(place, wanted)| {
-                    found(text, json, place).is_some_and(|found| is_equal(&found, wanted))
-                })
-        };
-        // A condition tells more than a status alone.
-        let best = |rules| {
-            let matching = <[Rule]>::iter(rules).filter(holds);
-            matching.max_by_key(|rule| (rule.holds.is_some(), rule.status.is_some()))
-        };
-        let (ok, fail) = (best(&self.ok), best(&self.fail));
+        let [ok, fail] = [&self.ok, &self.fail].map(|it| best_match(it, status, text, json));
         let weight = |rule: Option<&Rule>| rule.map(|rule| rule.holds.is_some());
         // A damaged body meets no condition. It must not pass as the case that has none.
         let is_decided = weight(ok).max(weight(fail)) == Some(true)
@@ -145,12 +151,36 @@ impl Table {
     }
 }
 
+/// The most specific of these rules that matches an answer.
+pub(super) fn best_rule<'a>(rules: &'a [Rule], heard: Heard<'_>) -> Option<&'a Rule> {
+    // Most requests have no such rules, and their body need not be parsed.
+    rules.first()?;
+    let text = String::from_utf8_lossy(heard.body);
+    best_match(rules, heard.status, &text, exact_json::parse(&text).ok().as_ref())
+}
+
+/// A condition tells more than a status alone.
+fn best_match<'a>(
+    rules: &'a [Rule],
+    status: u16,
+    text: &str,
+    json: Option<&Value>,
+) -> Option<&'a Rule> {
+    let holds = |rule: &&Rule| {
+        has_status(rule, status)
+            && rule.holds.as_ref().is_none_or(|(place, wanted)| {
+                found(text, json, place).is_some_and(|found| is_equal(&found, wanted))
+            })
+    };
+    rules.iter().filter(holds).max_by_key(|rule| (rule.holds.is_some(), rule.status.is_some()))
+}
+
 /// Fills in a text such as `{body:/value}` or `{header:ETag}` from a response.
 pub(super) fn extract(
     wanted: &str,
     op: &Op,
     (text, json): (&str, Option<&Value>),
-    header: &dyn Fn(&str) -> Option<String>,
+    look_up: LookUp<'_>,
 ) -> Option<String> {
     let filled = template::fill(wanted, &[], &|name, place| match (name, place) {
         ("body", place) => found(text, json, place.unwrap_or_default()),
@@ -158,16 +188,16 @@ pub(super) fn extract(
             let bytes = BASE64.decode(found(text, json, place)?).ok()?;
             Some(String::from_utf8_lossy(&bytes).into_owned())
         }
-        ("header", Some(name)) => header(name),
+        ("header" | "saved", Some(argument)) => look_up(name, argument),
         ("value", None) => Some(op.value.to_json().to_string()),
         _ => None,
     });
     filled.ok()
 }
 
-/// The body of a server error usually has its cause.
+/// The body of an unexpected response usually has its cause.
 fn describe_status(status: u16, body: &str) -> String {
-    if status < 500 || body.trim().is_empty() {
+    if body.trim().is_empty() {
         return format!("answered {status}");
     }
     let masked = secrets::mask_quoted(body);
@@ -352,10 +382,10 @@ mod tests {
     }
 
     #[test]
-    fn a_server_error_quotes_the_start_of_its_body() {
+    fn an_unexpected_response_quotes_the_start_of_its_body() {
         assert_eq!(super::describe_status(503, " no\n  table\n"), "answered 503: no table");
         assert_eq!(super::describe_status(500, &"é".repeat(999)).chars().count(), 214);
-        assert_eq!(super::describe_status(409, "taken"), "answered 409");
+        assert_eq!(super::describe_status(409, "taken"), "answered 409: taken");
     }
 
     #[test]

@@ -318,10 +318,15 @@ pub fn without_password(address: &str) -> String {
     let parts = address.split_once("://").and_then(|(scheme, rest)| {
         let (login, place) = rest.rsplit_once('@')?;
         // The user may be a variable, too.
-        let user_end = if login.starts_with("{env:") { login.find('}')? } else { 0 };
+        let user_end = if login.starts_with("{env:") || login.starts_with("{saved:") {
+            login.find('}')?
+        } else {
+            0
+        };
         let colon = user_end + login[user_end..].find(':')?;
         let (user, password) = (&login[..colon], &login[colon + 1..]);
-        let is_named = password.starts_with("{env:") && password.ends_with('}');
+        let is_named = ["{env:", "{saved:"].iter().any(|it| password.starts_with(it))
+            && password.ends_with('}');
         (!is_named).then(|| format!("{scheme}://{user}@{place}"))
     });
     parts.unwrap_or_else(|| address.to_owned())

@@ -62,8 +62,9 @@ fn of_status(request: &Request, op: &Op, status: u16) -> String {
              and `body`, and Content-Type in [client.headers]"
         ),
         500..=599 => format!(
-            "{f} returned the server error {status}: this is a bug in the server, not a \
-             configuration error"
+            "{f} returned the server error {status}: its response and its log should say why. If \
+             the server needs more time or a command before it serves, add `ready`, `setup` or \
+             `after-start` to [cluster]"
         ),
         _ => format!(
             "{f} returned {status}, which is not listed: add it under fail if it guarantees that \
@@ -181,7 +182,7 @@ mod tests {
             ("write", 401, "", "[client.headers]"),
             ("write", 405, "", "does not support \"PUT /kv/{key}\""),
             ("write", 415, "", "Content-Type"),
-            ("write", 500, "", "bug in the server"),
+            ("write", 500, "", "`setup`"),
             ("write", 409, "", "under fail"),
         ] {
             let said = said(f, status, body).unwrap_or_default();

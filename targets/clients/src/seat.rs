@@ -19,6 +19,7 @@ const PLACEHOLDERS: &[&str] = &[
     "each:PATTERN",
     "members:PATTERN",
     "env:NAME",
+    "saved:NAME",
     "vary:NAME",
 ];
 
@@ -76,6 +77,19 @@ impl<'a> Seat<'a> {
         filled.map_err(|outer| UnknownPlace {
             text: text.to_owned(),
             ..inner.take().unwrap_or(outer)
+        })
+    }
+
+    /// As [`Self::fill`], for a URL or a body in which saved values have to stay text.
+    pub fn fill_escaped(
+        &self,
+        text: &str,
+        escape: template::Escape,
+    ) -> Result<String, UnknownPlace> {
+        template::fill(text, PLACEHOLDERS, &|name, argument| {
+            let argument = argument.map(|argument| format!(":{argument}")).unwrap_or_default();
+            let value = self.fill(&format!("{{{name}{argument}}}")).ok()?;
+            Some(if name == "saved" { escape(&value) } else { value })
         })
     }
 
@@ -142,6 +156,11 @@ impl<'a> Seat<'a> {
             ("data", None) => Some(self.data.to_owned()),
             ("shared", None) => self.shared.map(str::to_owned),
             ("file", Some(template)) => Some(self.file(template)),
+            // A node needs the port in the clients' address, whose login it is not told. Whoever
+            // uses the value has waited for it.
+            ("saved", Some(name)) => {
+                Some(targets_core::saved_values::get(name).unwrap_or_default())
+            }
             ("env", Some(_)) if self.is_draft => Some(String::new()),
             ("env", Some(variable)) => std::env::var(variable).ok(),
             _ => None,

@@ -49,6 +49,33 @@ fn in_words(name: &str, text: &str, known: &str) -> String {
 /// What a place is called, and what stands behind its colon.
 pub type Fill<'a> = &'a dyn Fn(&str, Option<&str>) -> Option<String>;
 
+/// Makes a value stay text in the place where it is inserted.
+pub type Escape = fn(&str) -> String;
+
+pub fn escape_for_url(text: &str) -> String {
+    percent_encoding::utf8_percent_encode(text, percent_encoding::NON_ALPHANUMERIC).to_string()
+}
+
+pub fn escape_for_json(text: &str) -> String {
+    let quoted = serde_json::Value::from(text).to_string();
+    quoted[1..quoted.len() - 1].to_owned()
+}
+
+/// Whether the template of a body is a JSON object or list.
+pub fn is_json(body: &str) -> bool {
+    let body = body.trim_start();
+    body.starts_with(['{', '[']) && place(body).is_none()
+}
+
+/// How values are escaped in a body: for JSON, for a form, or not at all.
+pub fn escape_in_body(body: &str) -> Escape {
+    match body.split_once('=') {
+        _ if is_json(body) => escape_for_json,
+        Some((field, _)) if !field.contains(['{', ' ', '<']) => escape_for_url,
+        _ => str::to_owned,
+    }
+}
+
 /// Fills all places. `known` says which there are, for people.
 ///
 /// # Errors

@@ -45,6 +45,7 @@ pub mod program_output;
 pub mod protocol;
 pub mod remote_client;
 pub mod replica_history;
+pub mod saved_values;
 pub mod secrets;
 pub mod seed;
 pub mod service;

@@ -159,11 +159,31 @@ impl ClientConfig {
             }
             !has(Secrecy::Secret)
         });
-        for Operation { headers, request, .. } in redacted.requests.values_mut() {
+        let redact = |Operation { headers, request, .. }: &mut Operation| {
             headers.clear();
             request.send = targets_core::secrets::mask_credentials(&request.send).into_owned();
+        };
+        for operation in redacted.requests.values_mut() {
+            redact(operation);
+            operation.then.iter_mut().for_each(redact);
         }
         redacted
+    }
+
+    /// Whether an operation may take several requests, not counting redirects.
+    #[doc(hidden)]
+    pub fn has_sequence(&self, operation: &str) -> bool {
+        self.requests
+            .get(operation)
+            .is_some_and(|it| !it.then.is_empty() || it.again.is_some() || it.needs_version())
+    }
+
+    /// The names of `{saved:NAME}` that steps have to save for it.
+    #[doc(hidden)]
+    pub fn values_needed_from_steps(&self) -> Vec<String> {
+        let text = serde_json::json!(self.values).to_string();
+        let of_keys = targets_core::saved_values::names_in(&text).map(str::to_owned);
+        of_keys.chain(self.requests.values().flat_map(Operation::unsaved_names)).collect()
     }
 
     /// The values of the keys that are declared as secret.
@@ -268,7 +288,8 @@ impl<'de> Deserialize<'de> for KnownKey {
         let declared = all().flat_map(ClientDriver::keys).map(Key::name);
         let known: Vec<_> = declared.chain([TIMEOUT]).chain(OPERATIONS.iter().copied()).collect();
         known.iter().copied().find(|known| *known == name).map(Self).ok_or_else(|| {
-            let known = known.join("`, `");
+            let distinct = known.iter().enumerate().filter(|(at, it)| !known[..*at].contains(it));
+            let known = Vec::from_iter(distinct.map(|(_, it)| *it)).join("`, `");
             de::Error::custom(format!("unknown field `{name}`, expected one of `{known}`"))
         })
     }

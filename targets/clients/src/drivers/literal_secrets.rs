@@ -13,10 +13,10 @@ impl ClientConfig {
     pub fn literal_secrets(&self) -> Vec<String> {
         // A key that is a single string is a credential, whatever its name.
         let of_keys = self.secret_values().flat_map(|value| literal_secrets("secret", value));
-        let of_requests =
-            self.operations().values().flat_map(|Operation { headers, request, .. }| {
-                literal_secrets("", &json!([headers, { "send": request.send }]))
-            });
+        let requests = self.operations().values().flat_map(Operation::sequence);
+        let of_requests = requests.flat_map(|Operation { headers, request, .. }| {
+            literal_secrets("", &json!([headers, { "send": request.send }]))
+        });
         of_keys.chain(of_requests).collect()
     }
 }

@@ -4,18 +4,24 @@
 use super::error::ConfigError;
 use crate::description::{Meanings, Request};
 use crate::template;
-use serde::{Deserialize, Serialize};
-use std::collections::BTreeMap;
+use serde::de::value::{MapAccessDeserializer, SeqAccessDeserializer};
+use serde::de::{MapAccess, SeqAccess, Visitor};
+use serde::{Deserialize, Deserializer, Serialize};
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
+use targets_core::saved_values;
 
 /// What the placeholders of a request stand for.
 const REQUEST_PLACEHOLDERS: &[&str] =
-    &["key", "value", "from", "to", "last", "version", "encode:TEXT", "env:NAME"];
+    &["key", "value", "from", "to", "last", "version", "encode:TEXT", "env:NAME", "saved:NAME"];
 
 /// The same of a result.
-const RESULT_PLACEHOLDERS: &[&str] = &["body", "decode:/PLACE", "header:NAME", "value"];
+const RESULT_PLACEHOLDERS: &[&str] =
+    &["body", "decode:/PLACE", "header:NAME", "value", "saved:NAME"];
 
+/// A request, and those that follow it in the same operation.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-#[serde(from = "Table")]
+#[serde(from = "Table", rename_all = "kebab-case")]
 pub struct Operation {
     #[serde(flatten)]
     pub(super) request: Request,
@@ -24,15 +30,36 @@ pub struct Operation {
     pub(super) headers: BTreeMap<String, String>,
     /// Of `read`: where its response has the version of the value.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub(super) version: Option<String>,
+    pub(super) version: Option<Source>,
     /// Overrides `retry` of `[client]`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) retry: Option<u8>,
+    /// What later requests get as `{saved:NAME}`.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub(super) saves: BTreeMap<String, Source>,
+    /// The responses after which this request is sent again.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) again: Option<Meanings>,
+    /// The responses with which the operation succeeds without its later requests.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) done: Option<Meanings>,
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub(super) read_only: bool,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(super) then: Vec<Operation>,
+}
+
+/// Where a response has a value, such as `{header:ETag}`.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(untagged, expecting = "expected a text such as \"{body:/id}\", or one for each status")]
+pub(super) enum Source {
+    Text(String),
+    ByResponse(BTreeMap<String, String>),
 }
 
 /// `flatten` would accept unknown keys.
 #[derive(Deserialize)]
-#[serde(deny_unknown_fields)]
+#[serde(deny_unknown_fields, rename_all = "kebab-case")]
 struct Table {
     send: String,
     body: Option<String>,
@@ -42,19 +69,63 @@ struct Table {
     fail: Meanings,
     #[serde(default)]
     headers: BTreeMap<String, String>,
-    version: Option<String>,
+    version: Option<Source>,
     retry: Option<u8>,
+    #[serde(default)]
+    saves: BTreeMap<String, Source>,
+    again: Option<Meanings>,
+    done: Option<Meanings>,
+    #[serde(default)]
+    read_only: bool,
+    #[serde(default, deserialize_with = "one_or_several")]
+    then: Vec<Operation>,
+}
+
+/// Unlike an untagged enum, it keeps the error of a table.
+fn one_or_several<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Vec<Operation>, D::Error> {
+    struct Requests;
+
+    impl<'de> Visitor<'de> for Requests {
+        type Value = Vec<Operation>;
+
+        fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+            f.write_str("a table with `send`, or a list of them")
+        }
+
+        fn visit_map<A: MapAccess<'de>>(self, map: A) -> Result<Self::Value, A::Error> {
+            Ok(vec![Operation::deserialize(MapAccessDeserializer::new(map))?])
+        }
+
+        fn visit_seq<A: SeqAccess<'de>>(self, list: A) -> Result<Self::Value, A::Error> {
+            Vec::deserialize(SeqAccessDeserializer::new(list))
+        }
+    }
+
+    deserializer.deserialize_any(Requests)
 }
 
 impl From<Table> for Operation {
-    fn from(Table { send, body, ok, fail, headers, version, retry }: Table) -> Self {
-        Self { request: Request { send, body, ok, fail }, headers, version, retry }
+    fn from(table: Table) -> Self {
+        let Table { send, body, ok, fail, headers, version, retry, .. } = table;
+        let Table { saves, again, done, read_only, then, .. } = table;
+        let request = Request { send, body, ok, fail };
+        Self { request, headers, version, retry, saves, again, done, read_only, then }
     }
 }
 
 impl From<Request> for Operation {
     fn from(request: Request) -> Self {
-        Self { request, headers: BTreeMap::new(), version: None, retry: None }
+        Self {
+            request,
+            headers: BTreeMap::new(),
+            version: None,
+            retry: None,
+            saves: BTreeMap::new(),
+            again: None,
+            done: None,
+            read_only: false,
+            then: Vec::new(),
+        }
     }
 }
 
@@ -63,20 +134,84 @@ impl Operation {
         Self { headers, ..request.into() }
     }
 
+    /// This request, and those that follow it.
+    pub(super) fn sequence(&self) -> impl Iterator<Item = &Self> {
+        std::iter::once(self).chain(&self.then)
+    }
+
+    fn sent_texts(&self) -> impl Iterator<Item = &String> {
+        [&self.request.send].into_iter().chain(&self.request.body).chain(self.headers.values())
+    }
+
     /// Whether a read has to fetch the version first.
     pub(super) fn needs_version(&self) -> bool {
-        let mut texts =
-            [&self.request.send].into_iter().chain(&self.request.body).chain(self.headers.values());
-        texts.any(|text| text.contains("{version}"))
+        self.sequence().flat_map(Self::sent_texts).any(|text| text.contains("{version}"))
+    }
+
+    /// Whether this request returns the value that a compare-and-set has to compare.
+    pub(super) fn reads_current_value(&self) -> bool {
+        self.read_only && matches!(self.request.ok, Meanings::Results(_))
+    }
+
+    /// The names of `{saved:NAME}` that no earlier request saves, so that a step has to.
+    pub(super) fn unsaved_names(&self) -> Vec<String> {
+        let (mut saved, mut unsaved) = (BTreeSet::new(), Vec::new());
+        for it in self.sequence() {
+            let text = serde_json::json!([it.request, it.headers, it.done, it.saves]).to_string();
+            let names = saved_values::names_in(&text).filter(|name| !saved.contains(name));
+            unsaved.extend(names.map(str::to_owned));
+            saved.extend(it.saves.keys().map(String::as_str));
+        }
+        unsaved
+    }
+
+    /// A compare-and-set of several requests would be a plain write if none of them compared. This
+    /// needs the headers, which a stored run lacks.
+    pub(super) fn check_comparison(&self) -> Result<(), ConfigError> {
+        let compares = |it: &Self| {
+            it.reads_current_value() || it.sent_texts().any(|text| text.contains("{from}"))
+        };
+        if self.then.is_empty() || self.needs_version() || self.sequence().any(compares) {
+            return Ok(());
+        }
+        Err("nothing is compared: send {from}, or begin with a read-only request whose `ok` gives \
+             the current value"
+            .into())
     }
 
     pub fn check(&self) -> Result<(), ConfigError> {
+        if self.then.iter().any(|it| !it.then.is_empty() || it.retry.is_some()) {
+            return Err("`then` and `retry` belong to the first request".into());
+        }
+        if !self.then.is_empty() && self.sequence().any(|it| it.version.is_some()) {
+            return Err("`version` needs a read of one request; use `saves`".into());
+        }
+        let last = self.then.last().unwrap_or(self);
+        if !last.saves.is_empty() || last.done.is_some() {
+            return Err("`saves` and `done` need a later request under `then`".into());
+        }
+        let mut after_effect = self.sequence().skip_while(|it| it.read_only).skip(1);
+        if after_effect.any(|it| it.request.fail != Meanings::default()) {
+            return Err("a later request cannot have `fail`, because an earlier one may have had \
+                        an effect; if it has none, give it read-only = true"
+                .into());
+        }
+        self.sequence().try_for_each(Self::check_request)
+    }
+
+    fn check_request(&self) -> Result<(), ConfigError> {
         for (name, value) in &self.headers {
             hyper::header::HeaderName::try_from(name)
                 .map_err(|_| format!("{name:?} is not a valid header name"))?;
             check_placeholders(value, REQUEST_PLACEHOLDERS)?;
         }
-        self.version.iter().try_for_each(|text| check_placeholders(text, RESULT_PLACEHOLDERS))?;
+        for source in self.version.iter().chain(self.saves.values()) {
+            match source {
+                Source::Text(text) => check_placeholders(text, RESULT_PLACEHOLDERS)?,
+                Source::ByResponse(texts) => check_results(&Meanings::Results(texts.clone()))?,
+            }
+        }
+        self.again.iter().chain(&self.done).try_for_each(check_results)?;
         self.request.check()
     }
 }
@@ -88,12 +223,14 @@ impl Request {
             .into_iter()
             .chain(self.body.as_deref())
             .try_for_each(|it| check_placeholders(it, REQUEST_PLACEHOLDERS))?;
-        let results = self.ok.rules()?.into_iter().filter_map(|rule| rule.result);
-        results
-            .into_iter()
-            .try_for_each(|result| check_placeholders(&result, RESULT_PLACEHOLDERS))?;
+        check_results(&self.ok)?;
         Ok(self.fail.rules().map(drop)?)
     }
+}
+
+fn check_results(responses: &Meanings) -> Result<(), ConfigError> {
+    let mut results = responses.rules()?.into_iter().filter_map(|rule| rule.result);
+    results.try_for_each(|result| check_placeholders(&result, RESULT_PLACEHOLDERS))
 }
 
 fn check_placeholders(text: &str, known: &[&str]) -> Result<(), ConfigError> {

@@ -73,7 +73,9 @@ pub(super) fn credentials_in(text: &str) -> Vec<Range<usize>> {
         };
         // A placeholder says where a secret comes from, which is what the reader needs to know.
         found.extend(secret.filter(|it| {
-            !it.is_empty() && text[it.clone()] != *MASK && !text[it.start..].starts_with("{env:")
+            let is_placeholder =
+                ["{env:", "{saved:"].iter().any(|name| text[it.start..].starts_with(name));
+            !it.is_empty() && text[it.clone()] != *MASK && !is_placeholder
         }));
     }
     found

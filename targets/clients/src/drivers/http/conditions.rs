@@ -2,34 +2,24 @@
 //! check is what is being tested.
 
 use super::exchange::Response;
+use super::sequence::Saved;
 use super::{HttpClient, Plan};
-use crate::answer::extract;
-use crate::exact_json;
 use checkers_core::history::{Datum, Op, Outcome};
+use hyper::header::{HeaderMap, HeaderValue, IF_NONE_MATCH};
 use std::collections::{BTreeSet, VecDeque};
 use std::sync::{MutexGuard, PoisonError};
 use tokio::time::Instant;
 
-/// The longest version that is sent back.
-const VERSION_BYTES_MAX: usize = 1024;
 const VERSIONS_MAX: usize = 256;
 
 /// Values count up from one, and the writes of these first try to create their object.
 const CREATING_VALUES_MAX: i64 = 8;
 
-/// What must hold for a request to take effect.
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Condition<'a> {
-    None,
-    Version(&'a str),
-    Absent,
-}
-
 /// What the clients of a run have seen.
 #[derive(Debug, Default)]
 pub(super) struct Seen {
-    /// The key, the value and the version of the latest distinct reads.
-    versions: VecDeque<(Option<i64>, i64, String)>,
+    /// The key and the value of the latest distinct reads, and what they have saved.
+    versions: VecDeque<(Option<i64>, i64, Saved)>,
     created: BTreeSet<Option<i64>>,
     has_refused_creation: bool,
     has_warned: bool,
@@ -58,25 +48,22 @@ impl Plan {
         self.seen.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Extracts the version from the response to a read, and remembers it with the value.
-    fn note_version(&self, read: &Op, found: &Datum, response: &Response) -> Option<String> {
-        let wanted = self.table("read")?.1.version.as_ref()?;
-        let text = String::from_utf8_lossy(&response.body);
-        let json = exact_json::parse(&text).ok();
-        let version = extract(wanted, read, (&text, json.as_ref()), &|name| response.header(name))
-            .filter(|version| version.len() <= VERSION_BYTES_MAX)?;
+    /// Remembers what a read of this value has saved, such as its version.
+    pub(super) fn remember(&self, key: Option<i64>, found: &Datum, saved: &Saved) {
         if let Datum::Int(value) = *found
-            && self.version_of(read.key, value).is_none()
+            && self.recall(key, value, &Vec::from_iter(saved.keys())).is_none()
         {
             let versions = &mut self.seen().versions;
-            versions.push_front((read.key, value, version.clone()));
+            versions.push_front((key, value, saved.clone()));
             versions.truncate(VERSIONS_MAX);
         }
-        Some(version)
     }
 
-    fn version_of(&self, key: Option<i64>, value: i64) -> Option<String> {
-        self.seen().versions.iter().find(|it| (it.0, it.1) == (key, value)).map(|it| it.2.clone())
+    /// What an earlier read of this value has saved under these names.
+    pub(super) fn recall(&self, key: Option<i64>, value: i64, names: &[&String]) -> Option<Saved> {
+        let seen = self.seen();
+        let mut of_value = seen.versions.iter().filter(|it| (it.0, it.1) == (key, value));
+        of_value.find(|it| it.2.keys().eq(names.iter().copied())).map(|it| it.2.clone())
     }
 }
 
@@ -88,13 +75,12 @@ impl HttpClient {
         op: &Op,
         deadline: Instant,
     ) -> Outcome {
-        if self.plan.table(op.f).is_some_and(|(_, operation)| operation.needs_version()) {
-            return self.write_if_unchanged(node, op, deadline).await;
-        }
         if self.plan.creates_conditionally
+            && self.plan.stages(op.f).is_some_and(|stages| stages.len() == 1)
             && matches!((op.f, &op.value), ("write", Datum::Int(..=CREATING_VALUES_MAX)))
         {
-            match self.perform(node, op, Condition::Absent, deadline).await {
+            let if_absent = HeaderMap::from_iter([(IF_NONE_MATCH, HeaderValue::from_static("*"))]);
+            match self.perform(node, op, &if_absent, deadline).await {
                 (outcome @ Outcome::Ok(_), _) if !self.plan.seen().created.insert(op.key) => {
                     return self.plan.seen().judge_second_creation(outcome);
                 }
@@ -106,29 +92,6 @@ impl HttpClient {
                 (outcome, _) => return outcome,
             }
         }
-        let (outcome, response) = self.perform(node, op, Condition::None, deadline).await;
-        if let ("read", Outcome::Ok(found), Some(response)) = (op.f, &outcome, response) {
-            self.plan.note_version(op, found, &response);
-        }
-        outcome
-    }
-
-    async fn write_if_unchanged(&mut self, node: usize, op: &Op, deadline: Instant) -> Outcome {
-        let read = Op { f: "read", key: op.key, value: Datum::Nil };
-        let (found, response) = match self.perform(node, &read, Condition::None, deadline).await {
-            (Outcome::Ok(found), response) => (found, response),
-            (Outcome::Fail(why) | Outcome::Info(why), _) => return Outcome::Fail(why),
-        };
-        let current = response.and_then(|it| self.plan.note_version(&read, &found, &it));
-        let version = match op.value {
-            Datum::Pair(from, _) if op.f == "cas" && found != Datum::Int(from) => {
-                self.plan.version_of(op.key, from).ok_or("mismatch")
-            }
-            _ => current.ok_or("the response to the read has no version"),
-        };
-        match version {
-            Ok(version) => self.perform(node, op, Condition::Version(&version), deadline).await.0,
-            Err(why) => Outcome::Fail(why.into()),
-        }
+        self.perform(node, op, &HeaderMap::new(), deadline).await.0
     }
 }

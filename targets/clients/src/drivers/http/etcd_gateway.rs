@@ -85,7 +85,9 @@ impl Plan {
     /// The body of the file's `read`.
     fn etcd_read(&self, key: Option<i64>) -> Result<Value, GatewayError> {
         let read = Op { f: "read", key: key.or(Some(UNUSED_KEY)), value: Datum::Nil };
-        let message = self.table("read").and_then(|(_, it)| self.fill(it, &read, ""));
+        let message = self
+            .stages("read")
+            .and_then(|it| self.fill(&it.first()?.operation, &read, &Default::default()));
         let body = message.and_then(|it| serde_json::from_slice::<Value>(&it.body).ok());
         body.filter(|it| it.get("key").is_some())
             .ok_or(GatewayError::NotSent("the body of [client.read] has no key"))

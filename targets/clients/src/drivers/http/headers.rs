@@ -24,7 +24,7 @@ pub(super) fn resolve_one(
     value: &str,
 ) -> Result<(HeaderName, HeaderValue), ConfigError> {
     let bad = |what: &str| format!("[client.headers] {name}: {what}");
-    let value = template::fill(value, &["env:NAME"], &environment);
+    let value = template::fill(value, VARIABLES, &environment);
     let value = HeaderValue::from_str(&value.map_err(|error| bad(&error.to_string()))?);
     let mut value = value.map_err(|_| bad("the value contains an invalid character"))?;
     // So that nothing prints it.
@@ -41,9 +41,16 @@ pub(crate) fn is_public(name: &str) -> bool {
     PUBLIC.contains(&name.to_ascii_lowercase().as_str())
 }
 
-/// `{env:NAME}`.
+/// The placeholders whose values are the same for all requests.
+pub(super) const VARIABLES: &[&str] = &["env:NAME", "saved:NAME"];
+
+/// The value of one of the [`VARIABLES`]. A file is validated before its steps have saved any.
 pub(super) fn environment(name: &str, argument: Option<&str>) -> Option<String> {
-    (name == "env").then(|| std::env::var(argument?).ok())?
+    match name {
+        "env" => std::env::var(argument?).ok(),
+        "saved" => Some(targets_core::saved_values::get(argument?).unwrap_or_default()),
+        _ => None,
+    }
 }
 
 /// The headers as nodes are told them.
@@ -59,10 +66,10 @@ pub fn storable_headers(client: &ClientConfig) -> StorableHeaders {
     templates.into_iter().map(storable).chain(session.map(|it| (it.0.clone(), None))).collect()
 }
 
-/// `{env:NAME}`, alone or after one word, as in `Bearer {env:TOKEN}` and `session={env:ID}`.
+/// One of the [`VARIABLES`], alone or after one word, as in `Bearer {env:TOKEN}`.
 fn only_names_a_variable(value: &str) -> bool {
-    let Some((prefix, name)) = value.strip_suffix('}').and_then(|rest| rest.split_once("{env:"))
-    else {
+    let rest = value.strip_suffix('}').unwrap_or_default();
+    let Some((prefix, name)) = rest.split_once("{env:").or(rest.split_once("{saved:")) else {
         return false;
     };
     let is_word = |word: &str| word.chars().all(|c| c.is_ascii_alphabetic() || "-_".contains(c));

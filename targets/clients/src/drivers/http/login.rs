@@ -1,17 +1,18 @@
 //! A login request, and what responses say about credentials. It does no I/O.
 
 use super::super::address::NodeUrl;
+use super::super::request::Operation;
 use super::super::{ClientConfig, ConfigError, Key, login_refused};
 use super::exchange::{Failed, Response};
 use super::headers::{self, Templates};
 use super::{Message, is_etcd};
 use crate::answer::found;
 use crate::description::{Meanings, Request};
+use crate::exact_json;
 use crate::seat::Seat;
-use crate::{exact_json, template};
+use crate::template::{self, escape_for_json, escape_for_url};
 use bytes::Bytes;
 use hyper::header::{CONTENT_TYPE, HeaderMap, HeaderName, HeaderValue, SET_COOKIE};
-use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use serde::Deserialize;
 use serde_json::{Value, json};
 use std::fmt;
@@ -89,7 +90,8 @@ impl fmt::Debug for Login {
 pub(super) fn rejecting_statuses(client: &ClientConfig) -> Vec<u16> {
     let has_credentials =
         client.has(KEY.name()) || client.has("certificate") || headers::may_hold_secret(client);
-    let lists = client.operations().values().flat_map(|it| [&it.request.ok, &it.request.fail]);
+    let requests = client.operations().values().flat_map(Operation::sequence);
+    let lists = requests.flat_map(|it| [&it.request.ok, &it.request.fail]);
     let is_listed =
         lists.flat_map(Meanings::rules).flatten().any(|it| it.status == Some(FORBIDDEN));
     if has_credentials && !is_listed { vec![UNAUTHORIZED, FORBIDDEN] } else { vec![UNAUTHORIZED] }
@@ -252,14 +254,5 @@ fn cookies(response: &Response) -> String {
 fn fill_variables(text: &str, escape: fn(&str) -> String) -> Result<String, ConfigError> {
     let place =
         |name: &str, argument: Option<&str>| Some(escape(&headers::environment(name, argument)?));
-    Ok(template::fill(text, &["env:NAME"], &place)?)
-}
-
-fn escape_for_url(text: &str) -> String {
-    utf8_percent_encode(text, NON_ALPHANUMERIC).to_string()
-}
-
-pub(super) fn escape_for_json(text: &str) -> String {
-    let quoted = Value::from(text).to_string();
-    quoted[1..quoted.len() - 1].to_owned()
+    Ok(template::fill(text, headers::VARIABLES, &place)?)
 }

@@ -3,6 +3,7 @@
 //! ```text
 //!   exchange   a request and its response      headers     `[client.headers]`
 //!   readiness  the request of `ready`          signing     AWS Signature Version 4
+//!   sequence   the requests of one operation
 //!   conditions conditional writes          login, sessions   logging in, and doing so again
 //!   etcd_gateway, etcd_watch   the requests to etcd that no table can describe
 //!   etcd_grpc, etcd_messages   the same requests over gRPC
@@ -21,6 +22,7 @@ mod exchange;
 mod headers;
 mod login;
 mod readiness;
+mod sequence;
 mod sessions;
 mod signing;
 
@@ -38,10 +40,10 @@ use super::tls::Tls;
 use super::{
     ClientConfig, ClientDriver, ConfigError, Connection, Key, LEADER, REMOVE, check_tls_keys,
 };
-use crate::answer::{Heard, Meaning, Table, oversized, silence};
+use crate::answer::{Meaning, Table, oversized, silence};
 use crate::description::{Start, without_password};
 use crate::seat::Seat;
-use crate::template;
+use crate::template::{self, Escape};
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD as BASE64;
 use bytes::Bytes;
@@ -49,13 +51,12 @@ use checkers_core::history::{Datum, Op, Outcome};
 use checkers_core::integrity::is_unreadable;
 use checkers_core::ranges::{self, DELETE, SCAN};
 use checkers_core::watch;
-use conditions::Condition;
 use etcd_messages::Decoder;
 use exchange::{BodyEnd, Failed, Protocol, Response, Sender, Target};
 use http_body_util::Full;
-use hyper::header::{HeaderMap, HeaderValue, IF_NONE_MATCH};
+use hyper::header::HeaderMap;
 use login::Login;
-use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
+use sequence::{Saved, Stage};
 use std::net::SocketAddr;
 use std::path::Path;
 use std::sync::{Arc, Mutex, OnceLock};
@@ -201,7 +202,7 @@ fn tls_of(folder: &Path, client: &ClientConfig) -> Result<Option<Tls>, ConfigErr
 #[derive(Debug)]
 struct Plan {
     interface: Interface,
-    tables: Vec<(&'static str, Table, Operation)>,
+    sequences: Vec<(&'static str, Vec<Stage>)>,
     encoding: Encoding,
     headers: HeaderMap,
     login: Option<Login>,
@@ -227,11 +228,13 @@ struct Plan {
 impl Plan {
     fn new(connection: &Connection<'_>) -> Result<Self, ConfigError> {
         let Connection { folder, client, interface, book, tap, .. } = *connection;
-        let tables = client
-            .operations()
-            .iter()
-            .map(|(f, it)| Ok((*f, Table::new(&it.request)?, it.clone())));
-        let tables = tables.collect::<Result<_, String>>()?;
+        if let Some(cas) = client.operations().get("cas") {
+            cas.check_comparison().map_err(|error| error.within("[client.cas]"))?;
+        }
+        let read = client.operations().get("read");
+        let sequences =
+            client.operations().iter().map(|(f, it)| Ok((*f, Stage::all_of(it, read)?)));
+        let sequences = sequences.collect::<Result<_, String>>()?;
         let headers = headers::resolve(client)?;
         let base = client.get::<String>("http").ok_or("[client] has no http")?;
         let addresses = book.all();
@@ -248,7 +251,7 @@ impl Plan {
             is_etcd: is_etcd(client),
             uses_grpc: if may_use_grpc { OnceLock::new() } else { false.into() },
             interface,
-            tables,
+            sequences,
             encoding,
             headers,
             signer: signing::Signer::of(client)?,
@@ -262,30 +265,25 @@ impl Plan {
         })
     }
 
-    fn table(&self, f: &str) -> Option<(&Table, &Operation)> {
-        self.tables
-            .iter()
-            .find(|table| table.0 == f)
-            .map(|(_, table, operation)| (table, operation))
+    fn stages(&self, f: &str) -> Option<&[Stage]> {
+        self.sequences.iter().find(|(name, _)| *name == f).map(|(_, stages)| &stages[..])
     }
 
-    /// The request for an operation. The version comes from the system, so it is escaped.
-    fn fill<'a>(&self, operation: &'a Operation, op: &Op, version: &str) -> Option<Message<'a>> {
-        let fill = |text: &str, version: &str| self.fill_text(text, op, version);
+    /// One request of an operation. Saved values come from the system, so they are escaped.
+    fn fill<'a>(&self, operation: &'a Operation, op: &Op, saved: &Saved) -> Option<Message<'a>> {
+        let fill = |text: &str, escape| self.fill_text(text, op, saved, escape);
         let (method, path) = operation.request.parts().ok()?;
-        let body = fill(
-            operation.request.body.as_deref().unwrap_or_default(),
-            &login::escape_for_json(version),
-        )?;
-        let path = fill(path, &utf8_percent_encode(version, NON_ALPHANUMERIC).to_string())?;
+        let body = operation.request.body.as_deref().unwrap_or_default();
+        let body = fill(body, template::escape_in_body(body))?;
+        let path = fill(path, template::escape_for_url)?;
         let header = |(name, value): (&String, &String)| {
-            Some((name.parse().ok()?, fill(value, version)?.parse().ok()?))
+            Some((name.parse().ok()?, fill(value, str::to_owned)?.parse().ok()?))
         };
         let headers = operation.headers.iter().map(header).collect::<Option<_>>()?;
         Some(Message { method, path, headers, body: body.into() })
     }
 
-    fn fill_text(&self, text: &str, op: &Op, version: &str) -> Option<String> {
+    fn fill_text(&self, text: &str, op: &Op, saved: &Saved, escape: Escape) -> Option<String> {
         let plain = |json: &serde_json::Value| {
             json.as_str().map_or_else(|| json.to_string(), str::to_owned)
         };
@@ -301,8 +299,11 @@ impl Plan {
             }
             ("from", Datum::Pair(from, _)) => Some(self.encoding.value(*from)),
             ("to", Datum::Pair(_, to)) => Some(self.encoding.value(*to)),
-            ("version", _) => Some(version.to_owned()),
-            ("encode", _) => Some(BASE64.encode(self.fill_text(argument?, op, version)?)),
+            ("version", _) => saved.get(sequence::VERSION).map(|it| escape(it)),
+            ("saved", _) => sequence::saved_value(saved, argument?).map(|it| escape(&it)),
+            ("encode", _) => {
+                Some(BASE64.encode(self.fill_text(argument?, op, saved, str::to_owned)?))
+            }
             _ => headers::environment(name, argument),
         };
         template::fill(text, &[], &place).ok()
@@ -469,11 +470,11 @@ impl Plan {
     async fn outcome(
         &self,
         (table, op): (&Table, &Op),
-        response: &Response,
-        address: SocketAddr,
+        (response, address): (&Response, SocketAddr),
+        saved: &Saved,
         options: ClientOptions,
     ) -> Outcome {
-        let heard = Heard { status: response.status, body: &response.body };
+        let heard = response.heard();
         if self.rejecting_statuses.contains(&response.status)
             && matches!(table.meaning(heard), Meaning::Open)
         {
@@ -497,8 +498,13 @@ impl Plan {
             }
             self.encoding.decode(&text).into_owned()
         };
-        let mut outcome =
-            table.outcome_with(self.interface, op, heard, &|name| response.header(name), &decode);
+        let mut outcome = table.outcome_with(
+            self.interface,
+            op,
+            heard,
+            &sequence::look_up(response, saved),
+            &decode,
+        );
         // Without a declared length, only the server's survival shows that the body is complete.
         if matches!(&outcome, Outcome::Fail(error) | Outcome::Info(error) if is_unreadable(error))
             && response.may_be_truncated()
@@ -517,7 +523,7 @@ impl Client for HttpClient {
         if op.f == LEADER {
             return self.etcd_status(node, deadline).await;
         }
-        let is_built_in = self.plan.interface == Interface::Kv && self.plan.table(op.f).is_none();
+        let is_built_in = self.plan.interface == Interface::Kv && self.plan.stages(op.f).is_none();
         if (op.f == REMOVE || op.f == DELETE && is_built_in) && self.plan.signer.is_some() {
             return self.delete_object(node, op, deadline).await;
         }
@@ -528,52 +534,6 @@ impl Client for HttpClient {
             return self.invoke_with_revisions(node, op, deadline).await;
         }
         self.perform_with_conditions(node, op, deadline).await
-    }
-}
-
-impl HttpClient {
-    async fn perform(
-        &mut self,
-        node: usize,
-        op: &Op,
-        condition: Condition<'_>,
-        deadline: Instant,
-    ) -> (Outcome, Option<Response>) {
-        let plan = Arc::clone(&self.plan);
-        let Some((table, operation)) = plan.table(op.f) else {
-            return (Outcome::Fail("unsupported operation".into()), None);
-        };
-        let version = if let Condition::Version(version) = condition { version } else { "" };
-        let Some(mut message) = plan.fill(operation, op, version) else {
-            return (Outcome::Fail("cannot build a request for the operation".into()), None);
-        };
-        if condition == Condition::Absent {
-            message.headers.insert(IF_NONE_MATCH, HeaderValue::from_static("*"));
-        }
-        let mut target = plan.target(node, &message.path);
-        for _ in 0..=self.options.redirects_max {
-            let response = match self.exchange(&message, &target, deadline).await {
-                Ok(response) => response,
-                Err(Failed::NotSent(why)) => return (Outcome::Fail(why.into()), None),
-                Err(Failed::NoLogin(why)) => return (Outcome::Fail(why.into()), None),
-                Err(Failed::Denied(why)) => return (silence(plan.interface, op, why), None),
-                Err(Failed::Open(why)) => {
-                    return (silence(plan.interface, op, why.to_owned()), None);
-                }
-            };
-            if let Some(outcome) = self.s3_error((target.node, op), &response, deadline).await {
-                return (outcome, None);
-            }
-            let Some(next) = plan.redirect(&target, &response) else {
-                let address = plan.address(target.node);
-                return (
-                    plan.outcome((table, op), &response, address, self.options).await,
-                    Some(response),
-                );
-            };
-            target = next;
-        }
-        (Outcome::Fail("too many redirects".into()), None)
     }
 }
 

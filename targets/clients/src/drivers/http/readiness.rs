@@ -7,10 +7,11 @@ use super::headers::{StorableHeaders, resolve_one};
 use super::login::Login;
 use super::{Message, tls_of};
 use bytes::Bytes;
-use hyper::header::{HeaderMap, LINK};
+use hyper::header::{CONTENT_TYPE, HeaderMap, HeaderValue, LINK};
 use std::net::SocketAddr;
 use std::path::Path;
 use std::time::Duration;
+use targets_core::saved_values;
 use tokio::time::{Instant, timeout_at};
 
 /// A `GET` can be repeated, so the probe follows every kind of redirect.
@@ -35,6 +36,7 @@ pub struct HttpProbe {
     login: Option<Login>,
     /// A header is a literal secret, or its variable is not set where the node runs.
     lacks_header: bool,
+    body: Bytes,
 }
 
 impl HttpProbe {
@@ -43,8 +45,10 @@ impl HttpProbe {
         client: &ClientConfig,
         stored: &StorableHeaders,
     ) -> Result<Self, ConfigError> {
-        let resolved =
-            |(name, value): (&String, &Option<String>)| resolve_one(name, value.as_ref()?).ok();
+        let resolved = |(name, value): (&String, &Option<String>)| {
+            let value = value.as_ref().filter(|it| saved_values::first_missing_in(it).is_none())?;
+            resolve_one(name, value).ok()
+        };
         let headers: HeaderMap = stored.iter().filter_map(resolved).collect();
         let lacks_header = headers.len() < stored.len();
         Ok(Self {
@@ -52,7 +56,27 @@ impl HttpProbe {
             headers,
             login: Login::declared(client)?,
             lacks_header,
+            body: Bytes::new(),
         })
+    }
+
+    /// The same for the request of a step, whose placeholders are filled in already.
+    #[doc(hidden)]
+    pub fn with_content(
+        mut self,
+        headers: &[(String, String)],
+        body: String,
+    ) -> Result<Self, ConfigError> {
+        if crate::template::is_json(&body) {
+            self.headers
+                .entry(CONTENT_TYPE)
+                .or_insert(HeaderValue::from_static("application/json"));
+        }
+        for (name, value) in headers {
+            let (name, value) = resolve_one(name, &value.replace('{', "{{"))?;
+            self.headers.insert(name, value);
+        }
+        Ok(Self { body: body.into(), ..self })
     }
 
     /// Whether the node at `address` answers with a success. Without all headers the probe cannot
@@ -92,7 +116,7 @@ impl HttpProbe {
         deadline: Instant,
     ) -> Option<Response> {
         let headers = self.login.as_ref().and_then(Login::newest_session).unwrap_or_default();
-        let message = Message { method, path: path.to_owned(), headers, body: Bytes::new() };
+        let message = Message { method, path: path.to_owned(), headers, body: self.body.clone() };
         let response = self.send(&message, address, deadline).await?;
         let Some(login) = self.login.as_ref().filter(|login| login.is_rejected(&response)) else {
             return Some(response);

@@ -68,7 +68,7 @@ pub(super) fn canonical_path(path_and_query: &str) -> String {
 impl Signer {
     pub(super) fn of(client: &ClientConfig) -> Result<Option<Self>, ConfigError> {
         let Some(settings) = client.get::<Settings>(KEY.name()) else { return Ok(None) };
-        let fill = |text: &str| template::fill(text, &["env:NAME"], &headers::environment);
+        let fill = |text: &str| template::fill(text, headers::VARIABLES, &headers::environment);
         let token = settings.session_token.as_deref().map(fill).transpose()?;
         Ok(Some(Self {
             credentials: Credentials::new(
@@ -168,7 +168,8 @@ impl HttpClient {
         deadline: Instant,
     ) -> Outcome {
         // Without a key, the path would name the bucket.
-        let Some(path) = self.plan.fill_text("/{key}", op, "") else {
+        let Some(path) = self.plan.fill_text("/{key}", op, &Default::default(), str::to_owned)
+        else {
             return Outcome::Ok(Datum::Nil);
         };
         match self.send_without_body("DELETE", path, (node, deadline)).await {

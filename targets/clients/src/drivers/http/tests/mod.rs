@@ -16,6 +16,8 @@ use targets_core::interfaces::Interface;
 use targets_core::links::NodeId;
 use targets_core::remote_client::ClientOptions;
 
+mod sequences;
+
 const PATIENCE: Duration = Duration::from_secs(60);
 
 /// Serves so many connections, one request each, and stops listening before the last response.
@@ -60,9 +62,13 @@ fn read(server: SocketAddr) -> Outcome {
     read_as(&file(&json!({})), server)
 }
 
-fn read_as(SystemFile { system, client }: &SystemFile, server: SocketAddr) -> Outcome {
-    let options =
-        ClientOptions { op_timeout: PATIENCE, connect_timeout: PATIENCE, redirects_max: 2 };
+fn read_as(file: &SystemFile, server: SocketAddr) -> Outcome {
+    perform(file, server, &Op { f: "read", key: Some(3), value: Datum::Nil }, PATIENCE)
+}
+
+fn perform(file: &SystemFile, server: SocketAddr, op: &Op, op_timeout: Duration) -> Outcome {
+    let SystemFile { system, client } = file;
+    let options = ClientOptions { op_timeout, connect_timeout: PATIENCE, redirects_max: 2 };
     let connection = Connection {
         folder: Path::new("/"),
         system,
@@ -78,9 +84,8 @@ fn read_as(SystemFile { system, client }: &SystemFile, server: SocketAddr) -> Ou
         connect_commands: None,
     };
     let mut clients = DRIVER.connect(&connection).expect("the file is valid");
-    let op = Op { f: "read", key: Some(3), value: Datum::Nil };
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
-    runtime.expect("a runtime starts").block_on(clients[0].invoke(NodeId(0), &op))
+    runtime.expect("a runtime starts").block_on(clients[0].invoke(NodeId(0), op))
 }
 
 #[test]
@@ -188,7 +193,7 @@ fn forbidden_is_a_rejection_only_if_credentials_were_sent() {
         false => response(403, "", "expired"),
     });
     for (file, error) in [
-        (file(&json!({"Accept": "*/*"})), "answered 403"),
+        (file(&json!({"Accept": "*/*"})), "answered 403: expired"),
         (file(&json!({"X-Token": "old"})), "unauthorized: status 403: expired"),
         (file_with_login("/forbidden"), "no login: status 403: expired"),
     ] {

@@ -1,0 +1,42 @@
+//! The values that the steps of a system file have saved, for `{saved:NAME}`.
+//!
+//! Like the variables of `{env:NAME}`, they belong to the process, and are secrets.
+
+use crate::secrets;
+use std::collections::BTreeMap;
+use std::sync::{PoisonError, RwLock};
+
+/// The longest value. Each one becomes a pattern that all output is searched for.
+pub const BYTES_MAX: usize = 4096;
+
+/// How the name of a node's setting begins if it passes a saved value to the node.
+pub const SETTING_PREFIX: &str = "saved ";
+
+static VALUES: RwLock<BTreeMap<String, String>> = RwLock::new(BTreeMap::new());
+
+pub fn save(name: &str, value: &str) {
+    secrets::register_literals(vec![value.to_owned()]);
+    // A simulation passes only tokens on to the process that stores the run.
+    secrets::register_token(value);
+    VALUES.write().unwrap_or_else(PoisonError::into_inner).insert(name.into(), value.into());
+}
+
+pub fn get(name: &str) -> Option<String> {
+    VALUES.read().unwrap_or_else(PoisonError::into_inner).get(name).cloned()
+}
+
+/// Forgets the values of an earlier cluster. They stay masked.
+pub fn clear() {
+    VALUES.write().unwrap_or_else(PoisonError::into_inner).clear();
+}
+
+/// The names in the `{saved:NAME}` placeholders of a text.
+pub fn names_in(text: &str) -> impl Iterator<Item = &str> {
+    let unescaped = text.split("{{").flat_map(|part| part.split("{saved:").skip(1));
+    unescaped.filter_map(|rest| Some(rest.split_once('}')?.0))
+}
+
+/// The first name in a text that has no value yet.
+pub fn first_missing_in(text: &str) -> Option<&str> {
+    names_in(text).find(|name| get(name).is_none())
+}
