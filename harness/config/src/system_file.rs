@@ -208,8 +208,9 @@ fn made_of(name: &str, configuration: SystemConfig) -> Result<SystemUnderTest, F
     configuration.check().map_err(|error| refusal(Path::new(name), &error))?;
     let interface = description.interface().map_err(|error| refuse(error.to_string()))?;
     let promise = claim::known(interface, description.promise()).map_err(refuse)?;
-    let varies_sql =
-        interface == Interface::Txn && description.driver().is_ok_and(ClientDriver::varies_sql);
+    let varies_sql = interface == Interface::Txn
+        && description.driver().is_ok_and(ClientDriver::varies_sql)
+        && !description.client.has("statements");
     let argument = String::leak(name.to_owned());
     let name: &'static str = String::leak(description.system.name.clone());
     let system: &'static ExternalSystem = Box::leak(Box::new(ExternalSystem::new(configuration)));

@@ -16,6 +16,9 @@ use targets_core::tap::Tap;
 /// How an error begins that no retry resolves: a password does not change by being sent again.
 pub(super) const LOGIN_REFUSED: &str = checkers_core::logins::REFUSED;
 
+/// The same if the login has succeeded, and the server refuses what the client then needs.
+pub(super) const SET_UP_REFUSED: &str = "the server refuses the client's set-up: ";
+
 /// The error text for credentials that a node rejects. A run then stops waiting for that node.
 pub fn login_refused(reason: &str) -> String {
     format!("{LOGIN_REFUSED}{reason}")

@@ -350,7 +350,10 @@ fn check_tls_keys(client: &ClientConfig, cause: &str) -> Result<(), ConfigError>
 
 /// Whether a node that gives this reason gives it for ever.
 pub fn is_for_good(why: &str) -> bool {
-    why == NOT_TRUSTED || why.starts_with(connection::LOGIN_REFUSED)
+    why == NOT_TRUSTED
+        || [connection::LOGIN_REFUSED, connection::SET_UP_REFUSED]
+            .iter()
+            .any(|it| why.starts_with(it))
 }
 
 /// How the error of a client program that cannot be started begins.

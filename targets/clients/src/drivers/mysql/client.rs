@@ -1,6 +1,8 @@
 //! A client with one connection to each node. Nothing is sent twice, and no other node is asked.
 
 use super::super::address::NodeUrl;
+use super::super::sql::replacements::Replacements;
+use super::super::sql::statements::Sql;
 use super::super::sql::transaction::Variety;
 use super::super::tls::Tls;
 use super::super::typed_request::TypedRequest;
@@ -83,7 +85,10 @@ pub(super) fn clients(connection: &Connection<'_>) -> Result<Vec<AnyClient>, Con
     }
     let tls = tls.map(|tls| tls.with_danger_skip_domain_validation(accepts_any_name));
     let plan = Arc::new(Plan {
-        variety: Variety::new(&super::session::DIALECT, connection.sql),
+        variety: Variety::new(
+            Sql::new(&super::session::DIALECT, Replacements::of(client)),
+            connection.sql,
+        ),
         interface,
         isolation: client.get("isolation").unwrap_or_default(),
         template,
@@ -154,7 +159,10 @@ impl Client for MysqlClient {
             Ok(_) => true,
             Err(error) => {
                 error.is_definite()
-                    && matches!(timeout_at(deadline, session.roll_back()).await, Ok(Ok(())))
+                    && matches!(
+                        timeout_at(deadline, session.roll_back(&self.plan.variety.sql)).await,
+                        Ok(Ok(()))
+                    )
             }
         };
         self.sessions[node] = is_reusable.then_some(session);
@@ -177,7 +185,8 @@ impl MysqlClient {
         let opened = Session::open(
             options(base.clone(), template, node, &book.all())?,
             *isolation,
-            needs_tables.then_some(&self.plan.variety),
+            &self.plan.variety,
+            needs_tables,
         )
         .await;
         opened.map_err(|error| {

@@ -1,5 +1,6 @@
 //! Errors of a MySQL server or of its connection, and what they mean for an operation or a login.
 
+use super::super::connection::SET_UP_REFUSED;
 use super::super::login_refused;
 use mysql_async::{DriverError, Error};
 
@@ -52,7 +53,9 @@ impl SqlError {
                 "the server requires TLS, so set `ca` in [client]: "
             }
             Self::Server { code: UNSUPPORTED_ISOLATION, .. } => {
-                "set isolation = \"repeatable-read\" in [client]: "
+                return format!(
+                    "{SET_UP_REFUSED}{self}; set isolation = \"repeatable-read\" in [client]"
+                );
             }
             Self::Server { code, .. } if LOGIN_DENIED.contains(code) => "",
             Self::AuthenticationPlugin(_) | Self::NoTls => "",

@@ -10,6 +10,7 @@ mod errors;
 #[cfg(feature = "mysql")]
 mod session;
 
+use super::sql::replacements;
 use super::{ClientConfig, ClientDriver, ConfigError, Connection, Key, database_interface};
 use crate::description::{Isolation, Start};
 use targets_core::client::AnyClient;
@@ -32,7 +33,7 @@ impl ClientDriver for Driver {
     }
 
     fn keys(&self) -> &'static [Key] {
-        const { &[Key::url("mysql"), Key::new::<Isolation>("isolation")] }
+        const { &[Key::url("mysql"), Key::new::<Isolation>("isolation"), replacements::KEY] }
     }
 
     fn check(&self, _: &Start, client: &ClientConfig) -> Result<(), ConfigError> {
@@ -41,6 +42,7 @@ impl ClientDriver for Driver {
         {
             super::check_tls_keys(client, key)?;
         }
+        replacements::Replacements::of(client).check()?;
         super::refuse_requests(client)
     }
 

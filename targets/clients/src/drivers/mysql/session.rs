@@ -1,7 +1,6 @@
-//! One connection to a MySQL server, and the statements of each operation. Nothing but numbers is
-//! ever put into a statement.
+//! One connection to a MySQL server, and the statements of each operation.
 
-use super::super::sql::statements::{self, Dialect};
+use super::super::sql::statements::{self, Dialect, Sql, Statement};
 use super::super::sql::transaction::{ErrorKind, Statements, Variety};
 use super::super::typed_request::TypedRequest;
 use super::errors::SqlError;
@@ -35,6 +34,13 @@ pub(super) const DIALECT: Dialect = Dialect {
     appended: |list, value| format!("CONCAT_WS(',', {list}, '{value}')"),
     on_conflict: "ON DUPLICATE KEY UPDATE",
     ignoring_conflict: |insert| insert.replacen("INSERT", "INSERT IGNORE", 1),
+    // Whether a backslash escapes depends on `sql_mode`.
+    quote: |text| {
+        format!(
+            "_utf8mb4 X'{}'",
+            text.bytes().map(|it| format!("{it:02x}")).collect::<Vec<_>>().concat()
+        )
+    },
 };
 
 /// The text of each column; nothing for NULL.
@@ -50,7 +56,8 @@ impl Session {
     pub(super) async fn open(
         options: OptsBuilder,
         isolation: Isolation,
-        tables: Option<&Variety>,
+        variety: &Variety,
+        needs_tables: bool,
     ) -> Result<Self, SqlError> {
         // The driver panics if the server asks for a plugin that it was built without.
         let connected = AssertUnwindSafe(Conn::new(options)).catch_unwind().await;
@@ -62,8 +69,14 @@ impl Session {
             Isolation::RepeatableRead => "REPEATABLE READ",
             Isolation::Serializable => "SERIALIZABLE",
         };
-        session.query(&format!("SET SESSION TRANSACTION ISOLATION LEVEL {level}")).await?;
-        if let Some(variety) = tables {
+        if variety.sql.own_begin().is_none() {
+            session.query(&format!("SET SESSION TRANSACTION ISOLATION LEVEL {level}")).await?;
+        }
+        if needs_tables && variety.sql.own_schema().is_some() {
+            if session.is_primary().await? {
+                variety.create_own_tables(&mut session).await?;
+            }
+        } else if needs_tables {
             match session.query("SELECT 1 FROM tribunal_keys, tribunal_accounts LIMIT 0").await {
                 Err(SqlError::Server { code: NO_TABLE, .. }) => session.create_tables().await?,
                 found => drop(found?),
@@ -96,9 +109,7 @@ impl Session {
         variety: &Variety,
         key: Option<i64>,
     ) -> Result<(), SqlError> {
-        let delete = |key| variety.row(key).delete();
-        self.query(&key.map_or("DROP TABLE IF EXISTS tribunal_accounts".to_owned(), delete))
-            .await?;
+        self.query(&variety.removal(key)).await?;
         self.query("COMMIT").await.map(drop)
     }
 
@@ -124,8 +135,8 @@ impl Session {
         self.has_sent_commit
     }
 
-    pub(super) async fn roll_back(&mut self) -> Result<(), SqlError> {
-        self.query("ROLLBACK").await.map(drop)
+    pub(super) async fn roll_back(&mut self, sql: &Sql) -> Result<(), SqlError> {
+        self.query(&sql.text(Statement::Rollback)).await.map(drop)
     }
 
     /// Every operation is an explicit transaction, whatever the server's `autocommit` is.
@@ -134,17 +145,18 @@ impl Session {
         variety: &Variety,
         request: &TypedRequest,
     ) -> Result<Reply, SqlError> {
+        let sql = &variety.sql;
         self.has_sent_commit = false;
-        self.query("START TRANSACTION").await?;
+        self.query(sql.own_begin().as_deref().unwrap_or("START TRANSACTION")).await?;
         let reply = match request {
             TypedRequest::Plain(Request::Txn(TxnRequest(steps))) => {
                 variety.run(self, steps).await?
             }
-            TypedRequest::Plain(Request::Kv(request)) => self.kv(*request).await?,
-            TypedRequest::Plain(Request::Bank(request)) => self.bank(*request).await?,
+            TypedRequest::Plain(Request::Kv(request)) => self.kv(sql, *request).await?,
+            TypedRequest::Plain(Request::Bank(request)) => self.bank(sql, *request).await?,
             TypedRequest::Range(request) => {
                 let mut rows = Vec::new();
-                for statement in DIALECT.range_statements(request) {
+                for statement in sql.range_statements(request) {
                     rows = self.query(&statement).await?;
                 }
                 parse(&rows, |rows| statements::range_reply(request, rows))?
@@ -152,25 +164,21 @@ impl Session {
             _ => Reply::Refused("unsupported operation".into()),
         };
         self.has_sent_commit = !matches!(reply, Reply::Refused(_));
-        self.query(if self.has_sent_commit { "COMMIT" } else { "ROLLBACK" }).await?;
+        let end = if self.has_sent_commit { Statement::Commit } else { Statement::Rollback };
+        self.query(&sql.text(end)).await?;
         Ok(reply)
     }
 
-    async fn kv(&mut self, request: KvRequest) -> Result<Reply, SqlError> {
+    async fn kv(&mut self, sql: &Sql, request: KvRequest) -> Result<Reply, SqlError> {
         match request {
             KvRequest::Read { key } => {
-                let row = statements::Row::plain(&DIALECT, key);
-                self.select(&row.select(&row.by_key())).await.map(Reply::Value)
+                self.select(&sql.text(Statement::Read { key })).await.map(Reply::Value)
             }
             KvRequest::Write { key, value } => {
-                let row = statements::Row::plain(&DIALECT, key);
-                self.execute(&row.upsert(&row.change(false, value))).await.map(|_| Reply::Done)
+                self.execute(&sql.text(Statement::Write { key, value })).await.map(|_| Reply::Done)
             }
             KvRequest::Cas { key, from, to } => {
-                self.query(&format!(
-                    "UPDATE tribunal_keys SET register = {to} WHERE k = {key} AND register = {from}"
-                ))
-                .await?;
+                self.query(&sql.text(Statement::Cas { key, from, to })).await?;
                 Ok(if self.connection.affected_rows() == 0 {
                     Reply::Refused("mismatch".into())
                 } else {
@@ -181,18 +189,14 @@ impl Session {
     }
 
     /// Balances are read by the client and written by it, as programs do.
-    async fn bank(&mut self, request: BankRequest) -> Result<Reply, SqlError> {
+    async fn bank(&mut self, sql: &Sql, request: BankRequest) -> Result<Reply, SqlError> {
         let BankRequest::Transfer { from, to, amount } = request else {
-            let rows = self
-                .query("SELECT account, balance FROM tribunal_accounts ORDER BY account")
-                .await?;
+            let rows = self.query(&sql.text(Statement::ReadBalances)).await?;
             return parse(&rows, balances).map(Reply::Value);
         };
         let mut balances = Vec::new();
         for (account, change) in [(from, -amount), (to, amount)] {
-            let rows = self
-                .query(&format!("SELECT balance FROM tribunal_accounts WHERE account = {account}"))
-                .await?;
+            let rows = self.query(&sql.text(Statement::ReadBalance { account })).await?;
             let balance =
                 parse(&rows, |rows| if let [row] = rows { integer(row.first()?) } else { None })?;
             balances.push((account, balance.saturating_add(change)));
@@ -201,10 +205,7 @@ impl Session {
             return Ok(Reply::Refused("insufficient funds".into()));
         }
         for (account, balance) in balances {
-            self.query(&format!(
-                "UPDATE tribunal_accounts SET balance = {balance} WHERE account = {account}"
-            ))
-            .await?;
+            self.query(&sql.text(Statement::WriteBalance { account, balance })).await?;
         }
         Ok(Reply::Done)
     }
@@ -279,11 +280,7 @@ fn register_or_list(rows: &[Row]) -> Option<Value> {
     let [row] = rows else { return rows.is_empty().then_some(Value::Nil) };
     match &row[..] {
         [register, None] => integer(register).map(Value::Int),
-        [_, Some(list)] => list
-            .split(',')
-            .map(|it| it.parse().ok().map(Value::Int))
-            .collect::<Option<_>>()
-            .map(Value::List),
+        [_, Some(list)] => statements::parse_list(list),
         _ => None,
     }
 }

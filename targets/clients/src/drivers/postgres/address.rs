@@ -63,7 +63,7 @@ impl Address {
     pub(super) fn check(template: &str) -> Result<SslMode, String> {
         let fill = |name: &str, argument: Option<&str>| {
             let known = NODE_PLACES.iter().any(|place| place.split(':').next() == Some(name));
-            known.then(|| match (name, argument) {
+            (known || name == "saved").then(|| match (name, argument) {
                 ("ip", _) => Ipv4Addr::LOCALHOST.to_string(),
                 // A stored run is opened without its variables. A number fits wherever a port does.
                 ("env", Some(name)) => std::env::var(name).unwrap_or_else(|_| PORT.to_string()),

@@ -4,6 +4,8 @@
 //! operation. Nothing is sent twice, and nobody else is asked: a driver that helps itself hides
 //! what is on trial.
 
+use super::super::sql::replacements::Replacements;
+use super::super::sql::statements::Sql;
 use super::super::sql::transaction::Variety;
 use super::super::tls::Tls;
 use super::super::transport::connect;
@@ -51,7 +53,10 @@ pub(super) fn clients(
     let tls = tls.map(|tls| tls.checking_name(mode != SslMode::VerifyCa));
     let (book, tap) = (book.clone(), tap.cloned());
     let plan = Arc::new(Plan {
-        variety: Variety::new(&super::session::DIALECT, connection.sql),
+        variety: Variety::new(
+            Sql::new(&super::session::DIALECT, Replacements::of(client)),
+            connection.sql,
+        ),
         interface,
         isolation,
         template,
@@ -188,12 +193,12 @@ impl PostgresClient {
         let stream = stream.await.map_err(|_| "login timed out")??;
         let opened = timeout_at(
             deadline,
-            Session::open(stream, &address, *isolation, needs_tables.then_some(&self.plan.variety)),
+            Session::open(stream, &address, *isolation, &self.plan.variety, needs_tables),
         )
         .await;
         opened.map_err(|_| "login timed out".to_owned())?.map_err(|error| {
             if let Some(tap) = tap {
-                tap.note("login".to_owned(), error.to_string());
+                tap.note(error.step().to_owned(), error.to_string());
             }
             error.operation_error()
         })

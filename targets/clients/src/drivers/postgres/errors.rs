@@ -5,7 +5,7 @@
 //! (<https://www.postgresql.org/docs/current/protocol-flow.html>). Behind a COMMIT only the errors
 //! in the table below are definite.
 
-use super::super::connection::LOGIN_REFUSED;
+use super::super::connection::{LOGIN_REFUSED, SET_UP_REFUSED};
 use super::stream::NO_POSTGRES;
 use checkers_core::integrity;
 use std::error::Error;
@@ -33,7 +33,11 @@ const DEFINITE: [&str; 10] =
 /// is not there, a missing privilege.
 const LOGIN_IN_VAIN: [&str; 3] = ["28", "3D", "42"];
 
-/// The same by their text. PgBouncer has one code for a wrong password and a server that is down.
+/// The same of a statement: an unsupported feature, a syntax error, a missing privilege.
+const STATEMENT_IN_VAIN: [&str; 3] = ["0A", "42601", "42501"];
+
+/// Errors of a login by their text. PgBouncer has one code for a wrong password and a server that
+/// is down.
 const LOGIN_IN_VAIN_TEXTS: [&str; 3] = [NO_POSTGRES, "authentication failed", "no such database"];
 
 /// An error, as a server or the connection gave it.
@@ -104,9 +108,19 @@ impl OpenError {
     /// The error of the operation that needed the session.
     pub(super) fn operation_error(&self) -> String {
         match self {
-            // An account that may not use the tables is as useless as a wrong password.
-            Self::Login(refusal) | Self::Schema(refusal) => refusal.of_login(),
-            Self::OptionalSetting(refusal) => refusal.text.clone(),
+            Self::Login(refusal) => refusal.of_login(),
+            Self::Schema(refusal) if refusal.has_code(&STATEMENT_IN_VAIN) => {
+                format!("{SET_UP_REFUSED}{}; see `statements` in [client]", refusal.text)
+            }
+            Self::Schema(refusal) | Self::OptionalSetting(refusal) => refusal.text.clone(),
+        }
+    }
+
+    pub(super) fn step(&self) -> &'static str {
+        match self {
+            Self::Login(_) => "login",
+            Self::OptionalSetting(_) => "optional settings",
+            Self::Schema(_) => "creation of the tables",
         }
     }
 }

@@ -28,6 +28,7 @@ mod session_tests;
 #[cfg(feature = "postgres")]
 mod stream;
 
+use super::sql::replacements;
 use super::{ClientConfig, ClientDriver, ConfigError, Connection, Key, database_interface};
 use crate::description::{Isolation, Start};
 use std::io;
@@ -45,6 +46,7 @@ const MISSING: &str = "postgres: this binary was built without PostgreSQL suppor
 const KEYS: &[Key] = &[
     Key::url("postgres"),
     Key::new::<Isolation>("isolation"),
+    replacements::KEY,
     Key::new::<String>("ca").tolerated(),
     Key::new::<String>("server-name").tolerated(),
     Key::new::<String>("certificate").tolerated(),
@@ -125,6 +127,7 @@ impl ClientDriver for Driver {
         if address::Address::check(&template).is_ok_and(|mode| mode.is_encrypted(client)) {
             super::check_tls_keys(client, "sslmode")?;
         }
+        replacements::Replacements::of(client).check()?;
         super::refuse_requests(client)
     }
 

@@ -1,5 +1,6 @@
 //! The values in the result of a query. What the statement cannot return is unreadable. Pure.
 
+use super::super::sql::statements::parse_list;
 use super::errors::Refusal;
 use targets_core::interfaces::Value;
 use tokio_postgres::{SimpleQueryMessage, SimpleQueryRow};
@@ -40,7 +41,7 @@ impl Rows {
             [row] => match &row[..] {
                 [Some(register), None] => register.parse().ok().map(Value::Int),
                 [register, Some(text)] if register.is_none() || integer(register).is_some() => {
-                    list(text)
+                    parse_list(text)
                 }
                 _ => None,
             },
@@ -101,14 +102,6 @@ fn columns(row: &SimpleQueryRow) -> Row {
 
 fn integer(column: &Option<String>) -> Option<i64> {
     column.as_ref()?.parse().ok()
-}
-
-/// `{1,2,3}`.
-fn list(text: &str) -> Option<Value> {
-    let inner = text.strip_prefix('{')?.strip_suffix('}')?;
-    let elements = inner.split(',').filter(|_| !inner.is_empty());
-    let elements = elements.map(|element| element.trim().parse().ok().map(Value::Int));
-    elements.collect::<Option<_>>().map(Value::List)
 }
 
 #[cfg(test)]

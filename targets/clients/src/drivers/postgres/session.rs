@@ -1,12 +1,12 @@
 //! A connection on which somebody has logged in, and what is said on it.
 //!
-//! Each key is a row with a register or a list. Nothing but numbers is ever put into a statement.
+//! Each key is a row with a register or a list.
 //!
 //! A pooler may run each transaction on another server connection. So nothing is kept in the
 //! server's session: every transaction names its isolation level and its settings, and no statement
 //! is prepared.
 
-use super::super::sql::statements::{Dialect, Row, range_reply};
+use super::super::sql::statements::{Dialect, Sql, Statement, range_reply};
 use super::super::sql::transaction::{ErrorKind, Statements, Variety};
 use super::super::transport::Transport;
 use super::super::typed_request::TypedRequest;
@@ -45,6 +45,7 @@ pub(super) const DIALECT: Dialect = Dialect {
     appended: |list, value| format!("{list} || ARRAY[{value}]::bigint[]"),
     on_conflict: "ON CONFLICT (key) DO UPDATE SET",
     ignoring_conflict: |insert| format!("{insert} ON CONFLICT DO NOTHING"),
+    quote: |text| format!("E'{}'", text.replace('\\', "\\\\").replace('\'', "''")),
 };
 
 /// How far an operation has come.
@@ -63,6 +64,8 @@ pub(super) struct Session {
     ration: Ration,
     /// The statements that begin a transaction.
     begin: String,
+    commit: String,
+    rollback: String,
     connection: JoinHandle<()>,
 }
 
@@ -79,7 +82,8 @@ impl Session {
         socket: Transport,
         address: &Address,
         isolation: Isolation,
-        tables: Option<&Variety>,
+        variety: &Variety,
+        needs_tables: bool,
     ) -> Result<Self, OpenError> {
         let (stream, ration) = Stream::new(socket);
         let login = address.config.connect_raw(stream, NoTls).await;
@@ -95,10 +99,19 @@ impl Session {
             Isolation::Serializable => "SERIALIZABLE",
         };
         let begin = format!("BEGIN ISOLATION LEVEL {level}");
-        let mut session = Self { client, ration, begin, connection };
-        let Some(variety) = tables else { return Ok(session) };
-        session.adopt_permitted_settings().await.map_err(OpenError::OptionalSetting)?;
-        schema::create_if_missing(&session.client).await.map_err(OpenError::Schema)?;
+        let [commit, rollback] =
+            [Statement::Commit, Statement::Rollback].map(|it| variety.sql.text(it));
+        let mut session = Self { client, ration, begin, commit, rollback, connection };
+        if !needs_tables {
+            return Ok(session);
+        }
+        match variety.sql.own_begin() {
+            Some(begin) => session.begin = begin,
+            None => session.adopt_permitted_settings().await.map_err(OpenError::OptionalSetting)?,
+        }
+        if !variety.create_own_tables(&mut &session).await.map_err(OpenError::Schema)? {
+            schema::create_if_missing(&session.client).await.map_err(OpenError::Schema)?;
+        }
         variety.create_tables(&mut &session).await.map_err(OpenError::Schema)?;
         Ok(session)
     }
@@ -112,7 +125,14 @@ impl Session {
             match self.client.batch_execute(&format!("BEGIN; {setting}; ROLLBACK")).await {
                 Ok(()) => self.begin = format!("{}; {setting}", self.begin),
                 Err(error) if error.as_db_error().is_some_and(keeps_session) => {
-                    self.roll_back().await?;
+                    // A server that cannot parse the probe has not begun its transaction, and may
+                    // refuse to roll it back.
+                    match self.client.batch_execute(&self.rollback).await {
+                        Err(error) if !error.as_db_error().is_some_and(keeps_session) => {
+                            return Err(error.into());
+                        }
+                        _ => {}
+                    }
                 }
                 Err(error) => return Err(error.into()),
             }
@@ -127,10 +147,7 @@ impl Session {
     /// Deletes the row of a key; without one, the accounts.
     pub(super) async fn remove(&self, variety: &Variety, key: Option<i64>) -> Result<(), Refusal> {
         self.ration.renew();
-        let delete = |key| variety.row(key).delete();
-        self.query(&key.map_or("DROP TABLE IF EXISTS tribunal_accounts".to_owned(), delete))
-            .await
-            .map(drop)
+        self.query(&variety.removal(key)).await.map(drop)
     }
 
     /// The timeline of a primary, which each promotion increases; nothing on a standby.
@@ -149,7 +166,7 @@ impl Session {
 
     /// Ends a transaction that has failed.
     pub(super) async fn roll_back(&self) -> Result<(), Refusal> {
-        Ok(self.client.batch_execute("ROLLBACK").await?)
+        Ok(self.client.batch_execute(&self.rollback).await?)
     }
 
     /// Does what is asked. `progress` says how far it has come, also if nobody waits to the end.
@@ -164,15 +181,16 @@ impl Session {
             TypedRequest::Plain(request) => request,
             TypedRequest::Range(request) => {
                 *progress = Progress::Committing;
-                let rows =
-                    self.query_and_commit(&DIALECT.range_statements(request).join("; ")).await?;
+                let rows = self
+                    .query_and_commit(&variety.sql.range_statements(request).join("; "))
+                    .await?;
                 return rows.read(|rows| range_reply(request, rows));
             }
         };
         match request {
             Request::Txn(TxnRequest(steps)) => self.txn(variety, steps, progress).await,
-            Request::Kv(request) => self.kv(*request, progress).await,
-            Request::Bank(request) => self.bank(*request, progress).await,
+            Request::Kv(request) => self.kv(&variety.sql, *request, progress).await,
+            Request::Bank(request) => self.bank(&variety.sql, *request, progress).await,
             _ => Ok(Reply::Refused("unsupported operation".into())),
         }
     }
@@ -183,7 +201,7 @@ impl Session {
 
     /// Runs one statement as a transaction, in one round trip.
     async fn query_and_commit(&self, statement: &str) -> Result<Rows, Refusal> {
-        self.query(&format!("{}; {statement}; COMMIT", self.begin)).await
+        self.query(&format!("{}; {statement}; {}", self.begin, self.commit)).await
     }
 
     async fn txn(
@@ -203,51 +221,54 @@ impl Session {
 
     async fn commit(&self, progress: &mut Progress) -> Result<(), Refusal> {
         *progress = Progress::Committing;
-        Ok(self.client.batch_execute("COMMIT").await?)
+        Ok(self.client.batch_execute(&self.commit).await?)
     }
 
-    async fn kv(&self, request: KvRequest, progress: &mut Progress) -> Result<Reply, Refusal> {
+    async fn kv(
+        &self,
+        sql: &Sql,
+        request: KvRequest,
+        progress: &mut Progress,
+    ) -> Result<Reply, Refusal> {
         let change = match request {
             KvRequest::Read { key } => {
-                let row = Row::plain(&DIALECT, key);
-                let rows = self.query_and_commit(&row.select(&row.by_key())).await?;
+                let rows = self.query_and_commit(&sql.text(Statement::Read { key })).await?;
                 return Ok(Reply::Value(rows.register()?));
             }
-            KvRequest::Write { key, value } => {
-                let row = Row::plain(&DIALECT, key);
-                row.upsert(&row.change(false, value))
-            }
-            KvRequest::Cas { key, from, to } => format!(
-                "UPDATE tribunal_keys SET register = {to} WHERE key = {key} AND register = {from}"
-            ),
+            KvRequest::Write { key, value } => sql.text(Statement::Write { key, value }),
+            KvRequest::Cas { key, from, to } => sql.text(Statement::Cas { key, from, to }),
         };
         *progress = Progress::Committing;
         match self.query_and_commit(&change).await?.affected() {
-            0 => Ok(Reply::Refused("mismatch".into())),
+            0 if matches!(request, KvRequest::Cas { .. }) => Ok(Reply::Refused("mismatch".into())),
             _ => Ok(Reply::Done),
         }
     }
 
     /// Balances are read by the client and written by it, as programs do: whoever is not shielded
     /// from the others loses money.
-    async fn bank(&self, request: BankRequest, progress: &mut Progress) -> Result<Reply, Refusal> {
+    async fn bank(
+        &self,
+        sql: &Sql,
+        request: BankRequest,
+        progress: &mut Progress,
+    ) -> Result<Reply, Refusal> {
         let BankRequest::Transfer { from, to, amount } = request else {
-            let all = "SELECT account, balance FROM tribunal_accounts ORDER BY account";
-            return Ok(Reply::Value(self.query_and_commit(all).await?.balances()?));
+            let all = sql.text(Statement::ReadBalances);
+            return Ok(Reply::Value(self.query_and_commit(&all).await?.balances()?));
         };
         self.client.batch_execute(&self.begin).await?;
         let mut left = Vec::new();
         for (account, change) in [(from, -amount), (to, amount)] {
-            let select = format!("SELECT balance FROM tribunal_accounts WHERE account = {account}");
+            let select = sql.text(Statement::ReadBalance { account });
             left.push((account, self.query(&select).await?.integer()?.saturating_add(change)));
         }
         if left[0].1 < 0 {
             self.roll_back().await?;
             return Ok(Reply::Refused("insufficient funds".into()));
         }
-        for (account, left) in left {
-            let update =
-                format!("UPDATE tribunal_accounts SET balance = {left} WHERE account = {account}");
+        for (account, balance) in left {
+            let update = sql.text(Statement::WriteBalance { account, balance });
             self.client.batch_execute(&update).await?;
         }
         self.commit(progress).await?;

@@ -2,6 +2,7 @@
 
 #![allow(clippy::unwrap_used, reason = "helpers of tests may panic as tests do")]
 
+use super::super::sql::statements::Sql;
 use super::super::sql::transaction::Variety;
 use super::address::Address;
 use super::session::{DIALECT, Session};
@@ -46,8 +47,8 @@ async fn error_of_operation(denied: &str, severity: &str) -> String {
     let open = async {
         let socket = TcpStream::connect(server).await.unwrap();
         let socket = negotiate(socket, server.ip(), None).await.unwrap();
-        let tables = Variety::new(&DIALECT, None);
-        Session::open(socket, &address, Isolation::Serializable, Some(&tables)).await
+        let tables = Variety::new(Sql::new(&DIALECT, Default::default()), None);
+        Session::open(socket, &address, Isolation::Serializable, &tables, true).await
     };
     let (served, opened) = tokio::join!(serve(listener, denied, severity), open);
     served.unwrap();
@@ -58,7 +59,7 @@ async fn error_of_operation(denied: &str, severity: &str) -> String {
 async fn the_step_decides_whether_a_denial_rejects_the_credentials() {
     for (denied, severity, rejects) in [
         (LOGIN, "FATAL", true),
-        ("tribunal_keys", "ERROR", true),
+        ("tribunal_keys", "ERROR", false),
         // A fault ends the connection between the denial and its rollback.
         ("deadlock_timeout", "ERROR", false),
         ("deadlock_timeout", "FATAL", false),

@@ -1,6 +1,7 @@
-//! The text of statements. Nothing but numbers is ever put into one. Pure.
+//! The text of statements. Nothing but numbers and quoted saved values is ever put into one. Pure.
 
 use super::forms::{INDEXES, SqlForms, TABLES};
+use super::replacements::Replacements;
 use checkers_core::ranges::RangeRequest;
 use targets_core::interfaces::{Reply, Value};
 
@@ -21,28 +22,119 @@ pub(in super::super) struct Dialect {
     pub(in super::super) on_conflict: &'static str,
     /// Makes an `INSERT` skip a row that exists.
     pub(in super::super) ignoring_conflict: fn(&str) -> String,
+    /// Makes a text a literal, whatever the server's settings are.
+    pub(in super::super) quote: fn(&str) -> String,
 }
 
-impl Dialect {
-    /// The statements of its transaction.
-    pub(in super::super) fn range_statements(&'static self, request: &RangeRequest) -> Vec<String> {
-        let column = self.key_column;
-        match request {
-            RangeRequest::Delete(key) => vec![Row::plain(self, *key).delete()],
-            RangeRequest::Scan(from, to) => vec![format!(
-                "SELECT {column}, register FROM {PLAIN_TABLE} WHERE {column} >= {from} AND \
-                 {column} < {to} ORDER BY {column}"
-            )],
-            // The delete of an absent row takes no lock, so each row is written first.
-            RangeRequest::Batch(entries) => {
-                Vec::from_iter(entries.iter().flat_map(|(key, value)| {
-                    let row = Row::plain(self, *key);
-                    let upsert = row.upsert(&row.change(false, value.unwrap_or(-1)));
-                    [upsert].into_iter().chain(value.is_none().then(|| row.delete()))
-                }))
+/// A statement that the user can replace.
+#[derive(Clone, Copy, Debug)]
+pub(in super::super) enum Statement {
+    Commit,
+    Rollback,
+    Read { key: i64 },
+    Write { key: i64, value: i64 },
+    Append { key: i64, value: i64 },
+    Cas { key: i64, from: i64, to: i64 },
+    Delete { key: i64 },
+    Scan { from: i64, to: i64 },
+    ReadBalances,
+    ReadBalance { account: i64 },
+    WriteBalance { account: i64, balance: i64 },
+}
+
+/// The SQL of one system: its dialect, with the user's replacements.
+#[derive(Debug)]
+pub(in super::super) struct Sql {
+    pub(super) dialect: &'static Dialect,
+    replacements: Replacements,
+}
+
+impl Sql {
+    pub(in super::super) fn new(dialect: &'static Dialect, replacements: Replacements) -> Self {
+        Self { dialect, replacements }
+    }
+
+    pub(in super::super) fn own_schema(&self) -> Option<Vec<String>> {
+        self.replacements.schema(self.dialect.quote)
+    }
+
+    pub(in super::super) fn own_begin(&self) -> Option<String> {
+        self.replacements.get("begin", &[], self.dialect.quote)
+    }
+
+    pub(super) fn replacement(&self, statement: Statement) -> Option<String> {
+        let own = |name, numbers: &[i64]| self.replacements.get(name, numbers, self.dialect.quote);
+        match statement {
+            Statement::Commit => own("commit", &[]),
+            Statement::Rollback => own("rollback", &[]),
+            Statement::Read { key } => own("read", &[key]),
+            Statement::Write { key, value } => own("write", &[key, value]),
+            Statement::Append { key, value } => own("append", &[key, value]),
+            Statement::Cas { key, from, to } => own("cas", &[key, from, to]),
+            Statement::Delete { key } => own("delete", &[key]),
+            Statement::Scan { from, to } => own("scan", &[from, to]),
+            Statement::ReadBalances => own("read-balances", &[]),
+            Statement::ReadBalance { account } => own("read-balance", &[account]),
+            Statement::WriteBalance { account, balance } => {
+                own("write-balance", &[account, balance])
             }
         }
     }
+
+    pub(in super::super) fn text(&self, statement: Statement) -> String {
+        let (row, column) = (|key| Row::plain(self.dialect, key), self.dialect.key_column);
+        self.replacement(statement).unwrap_or_else(|| match statement {
+            Statement::Commit => "COMMIT".to_owned(),
+            Statement::Rollback => "ROLLBACK".to_owned(),
+            Statement::Read { key } => row(key).select(&row(key).by_key()),
+            Statement::Write { key, value } => row(key).upsert(&row(key).change(false, value)),
+            Statement::Append { key, value } => row(key).upsert(&row(key).change(true, value)),
+            Statement::Cas { key, from, to } => format!(
+                "UPDATE {PLAIN_TABLE} SET register = {to} WHERE {column} = {key} AND register = {from}"
+            ),
+            Statement::Delete { key } => row(key).delete(),
+            Statement::Scan { from, to } => format!(
+                "SELECT {column}, register FROM {PLAIN_TABLE} WHERE {column} >= {from} AND \
+                 {column} < {to} ORDER BY {column}"
+            ),
+            Statement::ReadBalances => {
+                "SELECT account, balance FROM tribunal_accounts ORDER BY account".to_owned()
+            }
+            Statement::ReadBalance { account } => {
+                format!("SELECT balance FROM tribunal_accounts WHERE account = {account}")
+            }
+            Statement::WriteBalance { account, balance } => {
+                format!("UPDATE tribunal_accounts SET balance = {balance} WHERE account = {account}")
+            }
+        })
+    }
+
+    /// The statements of its transaction.
+    pub(in super::super) fn range_statements(&self, request: &RangeRequest) -> Vec<String> {
+        let statements = match *request {
+            RangeRequest::Delete(key) => vec![Statement::Delete { key }],
+            RangeRequest::Scan(from, to) => vec![Statement::Scan { from, to }],
+            // The delete of an absent row takes no lock, so each row is written first.
+            RangeRequest::Batch(ref entries) => {
+                Vec::from_iter(entries.iter().flat_map(|&(key, value)| {
+                    let write = Statement::Write { key, value: value.unwrap_or(-1) };
+                    [write].into_iter().chain(value.is_none().then_some(Statement::Delete { key }))
+                }))
+            }
+        };
+        statements.into_iter().map(|statement| self.text(statement)).collect()
+    }
+}
+
+/// A list as an array such as `{1,2}` or `[1,2]`, or as numbers between commas.
+pub(in super::super) fn parse_list(text: &str) -> Option<Value> {
+    let between = |open, close| text.strip_prefix(open)?.strip_suffix(close);
+    let inner = match between('{', '}').or(between('[', ']')) {
+        Some("") => return Some(Value::List(Vec::new())),
+        inner => inner.unwrap_or(text),
+    };
+    let elements = inner.split(',').map(|element| element.trim().parse().ok().map(Value::Int));
+    elements.collect::<Option<_>>().map(Value::List)
 }
 
 /// What the rows of those statements mean; nothing if they cannot return them.
@@ -84,7 +176,7 @@ pub(in super::super) struct Change {
 }
 
 impl Row {
-    pub(in super::super) fn plain(dialect: &'static Dialect, key: i64) -> Self {
+    fn plain(dialect: &'static Dialect, key: i64) -> Self {
         Self { dialect, table: PLAIN_TABLE, key }
     }
 
@@ -107,11 +199,11 @@ impl Row {
         }
     }
 
-    pub(in super::super) fn by_key(&self) -> String {
+    fn by_key(&self) -> String {
         self.condition(false, 0)
     }
 
-    pub(in super::super) fn change(&self, is_append: bool, value: i64) -> Change {
+    pub(super) fn change(&self, is_append: bool, value: i64) -> Change {
         let Dialect { list_of, appended, .. } = self.dialect;
         match is_append {
             true => Change {
@@ -125,11 +217,11 @@ impl Row {
         }
     }
 
-    pub(in super::super) fn select(&self, condition: &str) -> String {
+    pub(super) fn select(&self, condition: &str) -> String {
         format!("SELECT register, list FROM {} WHERE {condition}", self.table)
     }
 
-    pub(in super::super) fn delete(&self) -> String {
+    pub(super) fn delete(&self) -> String {
         format!("DELETE FROM {} WHERE {}", self.table, self.by_key())
     }
 
@@ -141,7 +233,7 @@ impl Row {
         format!("INSERT INTO {} {}", self.table, self.values(change))
     }
 
-    pub(in super::super) fn upsert(&self, change: &Change) -> String {
+    pub(super) fn upsert(&self, change: &Change) -> String {
         format!(
             "{} {} {} = {}",
             self.insert(change),

@@ -3,7 +3,7 @@
 use super::forms::{
     INDEXES, INSERT_UPDATE, MERGE, PAUSES, PREDICATES, SAVEPOINTS, SqlForms, UPDATE_INSERT,
 };
-use super::statements::{Change, Dialect, Row};
+use super::statements::{Change, Dialect, Row, Sql, Statement};
 use std::collections::BTreeSet;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
@@ -48,9 +48,10 @@ enum Abort<E> {
 /// What the clients of a run share.
 #[derive(Debug)]
 pub(in super::super) struct Variety {
-    dialect: &'static Dialect,
+    pub(in super::super) sql: Sql,
     forms: SqlForms,
     state: Mutex<State>,
+    has_own_tables: tokio::sync::OnceCell<bool>,
 }
 
 #[derive(Debug)]
@@ -64,7 +65,7 @@ struct State {
 }
 
 impl Variety {
-    pub(in super::super) fn new(dialect: &'static Dialect, forms: Option<&SqlForms>) -> Self {
+    pub(in super::super) fn new(sql: Sql, forms: Option<&SqlForms>) -> Self {
         // The steps that the choices meet come from the run's seed.
         let state = State {
             stream: Seed(0).stream("sql"),
@@ -72,11 +73,42 @@ impl Variety {
             indexed: BTreeSet::new(),
             unreported: None,
         };
-        Self { dialect, forms: forms.cloned().unwrap_or_default(), state: Mutex::new(state) }
+        Self {
+            sql,
+            forms: forms.cloned().unwrap_or_default(),
+            state: Mutex::new(state),
+            has_own_tables: Default::default(),
+        }
     }
 
-    pub(in super::super) fn row(&self, key: i64) -> Row {
-        Row::new(self.dialect, &self.forms, key)
+    fn row(&self, key: i64) -> Row {
+        Row::new(self.sql.dialect, &self.forms, key)
+    }
+
+    /// The statement that removes a key after a run; without one, the built-in accounts.
+    pub(in super::super) fn removal(&self, key: Option<i64>) -> String {
+        let Some(key) = key else { return "DROP TABLE IF EXISTS tribunal_accounts".to_owned() };
+        self.sql.replacement(Statement::Delete { key }).unwrap_or_else(|| self.row(key).delete())
+    }
+
+    /// Runs the user's `create` statements, if there are any, until one session has run them all.
+    pub(in super::super) async fn create_own_tables<S: Statements>(
+        &self,
+        session: &mut S,
+    ) -> Result<bool, S::Error> {
+        let Some(statements) = self.sql.own_schema() else { return Ok(false) };
+        let create = async {
+            for statement in statements {
+                match session.execute(&statement).await {
+                    Err(error) if S::kind_of(&error) != ErrorKind::AlreadyExists => {
+                        return Err(error);
+                    }
+                    _ => {}
+                }
+            }
+            Ok(true)
+        };
+        self.has_own_tables.get_or_try_init(|| create).await.copied()
     }
 
     #[cfg(feature = "mysql")]
@@ -89,7 +121,7 @@ impl Variety {
         &self,
         session: &mut S,
     ) -> Result<(), S::Error> {
-        let Dialect { key_column, list_type, .. } = self.dialect;
+        let Dialect { key_column, list_type, .. } = self.sql.dialect;
         let accept_existing =
             |error| if S::kind_of(&error) == ErrorKind::AlreadyExists { Ok(0) } else { Err(error) };
         for table in self.forms.extra_tables() {
@@ -151,6 +183,20 @@ impl Variety {
         session: &mut S,
         step: Micro,
     ) -> Result<Value, Abort<S::Error>> {
+        let replacement = self.sql.replacement(match step {
+            Micro::Read(key) => Statement::Read { key },
+            Micro::Write(key, value) => Statement::Write { key, value },
+            Micro::Append(key, value) => Statement::Append { key, value },
+        });
+        match (replacement, step) {
+            (Some(query), Micro::Read(_)) => {
+                return session.select(&query).await.map_err(Abort::Error);
+            }
+            (Some(change), _) => {
+                return self.execute(session, None, &change).await.map(|_| Value::Nil);
+            }
+            (None, _) => {}
+        }
         let (row, is_append, value) = match step {
             Micro::Read(key) => {
                 let row = self.row(key);
@@ -190,7 +236,7 @@ impl Variety {
             None => return self.execute(session, None, &row.upsert(change)).await.map(drop),
             Some(UPDATE_INSERT) => vec![row.update(change, &condition), row.insert(change)],
             Some(INSERT_UPDATE) => vec![
-                (self.dialect.ignoring_conflict)(&row.insert(change)),
+                (self.sql.dialect.ignoring_conflict)(&row.insert(change)),
                 row.update(change, &condition),
             ],
             Some(_) => vec![row.merge(change, &condition)],
