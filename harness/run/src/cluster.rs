@@ -141,16 +141,21 @@ pub fn start_with(
             for started in environment.start_together(&group) {
                 started.map_err(|error| Failure::SetUp(error.to_string()))?;
             }
-            news.extend(await_cluster(environment, (&group, elects), case, run, interrupted)?);
+            let ready = await_cluster(environment, (&group, elects), case, run, interrupted);
+            news.extend(ready.map_err(|failure| {
+                steps.iter().fold(failure, |it, steps| steps.explain_unready_node(it))
+            })?);
         }
         Ok(())
     };
+    steps.iter().filter(|_| restored.is_empty()).for_each(ClusterSteps::begin_early_setup);
     start_nodes(&mut environment, false)?;
     if let Some(steps) = &steps {
         steps.set_up(case, run, interrupted, !restored.is_empty(), || {
             if let Some(cache) = cache.as_ref().filter(|_| restored.is_empty() && !interrupted()) {
                 cache.store(&mut environment).map_err(|error| Failure::SetUp(error.to_string()))?;
             }
+            late.iter().try_for_each(|node| steps.pass_saved_values(*node, &mut environment))?;
             start_nodes(&mut environment, true)
         })?;
     }
@@ -332,7 +337,8 @@ fn await_cluster(
                 let address = SocketAddr::new(environment.addresses()[node].ip(), spec.ready_port);
                 how += &format!(
                     "\nthe readiness check used {address}: set `ready` to use another port; a role \
-                     with clients = false needs no port"
+                     with clients = false needs no port; a step of `setup` that the node needs in \
+                     order to get ready takes before-ready = true"
                 );
             }
             return Err(did_not_start(run, NodeId(silent.unwrap_or_default() as u8), &how));

@@ -8,18 +8,21 @@ use harness_config::exit::Failure;
 use harness_config::terminal::screen::{harmless, harmless_lines, harmless_sentence};
 use harness_store::RunDir;
 use nemesis::engine::CommandRunner;
+use std::panic::AssertUnwindSafe;
 use std::path::Path;
-use std::sync::Arc;
 use std::sync::mpsc::{Receiver, channel};
+use std::sync::{Arc, Weak};
 use targets::external::{LeaderWatch, Operator, StepError, SystemFile};
 use targets_core::address_book::AddressBook;
 use targets_core::client::AnyClient;
+use targets_core::environment::Environment;
 use targets_core::inspection::{CommandResult, Query, StartQuery};
 use targets_core::links::NodeId;
 use targets_core::remote_client::ClientOptions;
 use targets_core::system::ClientSeat;
-use targets_core::threads;
+use targets_core::{saved_values, threads};
 use targets_linux::cluster::RealCluster;
+use targets_linux::cluster::output::StartObserver;
 
 /// So many lines of a step's output are shown.
 const OUTPUT_LINES: usize = 12;
@@ -44,7 +47,39 @@ impl ClusterSteps {
         let file = config.description.clone();
         let operator = Arc::new(Operator::new(config, cluster, &run.file("commands.log")));
         let leader = LeaderWatch::new(&operator, cluster.announcer(), &run.file("nodes"));
+        cluster.observe_starts(Box::new(AfterStart(AssertUnwindSafe(Arc::downgrade(&operator)))));
         Some(Self { file, operator, leader, book: cluster.address_book() })
+    }
+
+    /// To be called right before the nodes start.
+    pub(crate) fn begin_early_setup(&self) {
+        self.operator.begin_early_setup();
+    }
+
+    /// Adds the steps that keep failing to the reason why a node is not ready.
+    pub(crate) fn explain_unready_node(&self, failure: Failure) -> Failure {
+        let Failure::SetUp(mut why) = failure else { return failure };
+        for error in self.operator.failing_steps(false) {
+            why += &format!("\na [cluster] step has not succeeded: {}", with_output(&error));
+        }
+        Failure::SetUp(why)
+    }
+
+    /// Gives a node that starts after the setup the saved values that it needs.
+    pub(crate) fn pass_saved_values(
+        &self,
+        node: NodeId,
+        cluster: &mut RealCluster,
+    ) -> Result<(), Failure> {
+        let topology = self.file.topology(cluster.nodes());
+        for name in self.file.saved_values_at_start(&topology.nodes()[usize::from(node.0)].role) {
+            let setting = format!("{}{name}", saved_values::SETTING_PREFIX);
+            let value = saved_values::get(&name).unwrap_or_default();
+            cluster.change_setting(node, &setting, &value).map_err(|error| {
+                Failure::SetUp(format!("cannot pass {{saved:{name}}} to {node}: {error}"))
+            })?;
+        }
+        Ok(())
     }
 
     /// Fills the data directory of a local node before its disk is mounted, so that all of it is
@@ -94,6 +129,7 @@ impl ClusterSteps {
         if let Err(error) = result.and_then(|()| self.operator.await_readiness(interrupted))
             && !interrupted()
         {
+            self.operator.cancel_steps();
             let left: String = self.tear_down().iter().flat_map(|it| ["\n", it]).collect();
             return Err(Failure::SetUp(format!(
                 "a [cluster] step failed: {}{left}",
@@ -133,13 +169,14 @@ impl ClusterSteps {
             .map_err(|why| Failure::SetUp(harmless_lines(&why)))
     }
 
-    /// Runs the teardown steps, and says which failed.
+    /// Runs the teardown steps. Says which failed, and which step of a restart never succeeded.
     pub fn tear_down(&self) -> Vec<String> {
-        let failed = self.operator.tear_down();
-        failed
-            .iter()
-            .map(|error| format!("a teardown step failed: {}", with_output(error)))
-            .collect()
+        let overdue =
+            self.operator.failing_steps(true).into_iter().map(|it| ("an after-start", it));
+        self.operator.cancel_steps();
+        let failed = self.operator.tear_down().into_iter().map(|it| ("a teardown", it));
+        let describe = |(kind, error)| format!("{kind} step failed: {}", with_output(&error));
+        overdue.chain(failed).map(describe).collect()
     }
 
     /// What runs listings and invariants.
@@ -151,6 +188,22 @@ impl ClusterSteps {
     /// What runs the faults that are commands.
     pub(crate) fn command_runner(&self) -> Box<dyn CommandRunner> {
         Box::new(Commands { file: self.file.clone(), operator: Arc::clone(&self.operator) })
+    }
+}
+
+impl Drop for ClusterSteps {
+    fn drop(&mut self) {
+        self.operator.cancel_steps();
+    }
+}
+
+/// The cluster owns it, and may outlive its steps.
+#[derive(Debug)]
+struct AfterStart(AssertUnwindSafe<Weak<Operator>>);
+
+impl StartObserver for AfterStart {
+    fn node_started(&self, node: NodeId) {
+        self.0.upgrade().iter().for_each(|operator| operator.begin_after_start(node));
     }
 }
 

@@ -160,7 +160,7 @@ fn sockets_files_and_signals_behave_as_on_real_nodes() {
     let directory = describe(&format!(
         "[system]\nname = 'calls'\nnodes = 2\nstart = '{program} serve {{ip}}'\n\
          [cluster]\nsetup = [{{ on = 'n1', run = '{program} check {{nodes.n2:{{ip}}}} {{data}}', \
-         contains = 'nothing' }}]\n[client]\nredis = 'redis://{{ip}}:8080'"
+         contains = 'nothing', retry = false }}]\n[client]\nredis = 'redis://{{ip}}:8080'"
     ));
     // The step fails only for its `contains`, which shows its output and spares the run.
     for on in ["sim", "local"] {

@@ -5,6 +5,7 @@
 //!   clients       a driver for each client protocol, and the table of them
 //!   roles         the kinds of nodes                 steps         set-up, leader probe, faults
 //!   operator      runs those steps                   leader        follows who leads
+//!   lifecycle     repeats those of a start           saving        what they save
 //!   supervisor    several processes on one node      user_workload operations of the user's own
 //!   launch        a node's command                   start         when a node is ready
 //!   template      places that are filled in          seat          what they stand for at a node
@@ -30,6 +31,7 @@ mod effects;
 mod file;
 pub mod greeting;
 mod leader;
+mod lifecycle;
 mod member_commands;
 mod member_state;
 mod membership;
@@ -39,6 +41,7 @@ mod operator;
 mod pages;
 mod per_node;
 mod queries;
+mod saving;
 mod service_assertions;
 mod settings;
 mod simulated_clients;
@@ -83,11 +86,11 @@ use targets_core::interfaces::Interface;
 use targets_core::markers::MarkingClient;
 use targets_core::masking_client::MaskingClient;
 use targets_core::node::{NodeConfig, NodeError};
-use targets_core::node_settings::SETTINGS_VARIABLE;
+use targets_core::node_settings::{NodeSettings, SETTINGS_VARIABLE};
 use targets_core::remote_client::Language;
-use targets_core::secrets;
 use targets_core::simulation::Simulation;
 use targets_core::system::{ClientSeat, Draw, Setup, SetupError, SimulationSpec, System};
+use targets_core::{saved_values, secrets};
 
 /// The protocol that a node's file names if its system is one of these: all that there is to know
 /// stands in the file.
@@ -382,7 +385,12 @@ pub fn run(file: &Path, config: &NodeConfig) -> Result<(), NodeError> {
         reason: error.to_string(),
     };
     let settings = std::env::var(SETTINGS_VARIABLE).ok().map(|it| serde_json::from_str(&it));
-    let settings = settings.transpose().map_err(refuse)?.unwrap_or_default();
+    let settings: NodeSettings = settings.transpose().map_err(refuse)?.unwrap_or_default();
+    for (name, value) in &settings {
+        if let Some(name) = name.strip_prefix(saved_values::SETTING_PREFIX) {
+            saved_values::save(name, value);
+        }
+    }
     let configuration = read.map_err(refuse)?.of_node(&settings);
     let system = &configuration.description.system;
     Err(match system.speaks {

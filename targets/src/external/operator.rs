@@ -3,6 +3,7 @@
 
 use super::SystemConfig;
 use super::conditions::{MISMATCH, inequality};
+use super::lifecycle::BackgroundJobs;
 use super::member_state::MemberState;
 use super::membership::Membership;
 use super::steps::{RequestLine, Step, Timeout};
@@ -11,22 +12,23 @@ use std::io::Write;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 use targets_clients::description::Command;
 use targets_clients::drivers::{HttpProbe, Page};
 use targets_clients::roles::Topology;
 use targets_clients::seat::Seat;
+use targets_clients::template::{escape_for_url, escape_in_body};
 use targets_core::address_book::AddressBook;
 use targets_core::links::NodeId;
+use targets_core::saved_values;
 use targets_core::secrets::mask_quoted;
 use targets_linux::cluster::{ClientsNetwork, NodeCommand, NodeShell, RealCluster, log};
 
 const LOGGED_BYTES_MAX: usize = 64 << 10;
 const NO_SHELL: &str = "this environment cannot run commands on nodes";
-const RETRY_EVERY: Duration = Duration::from_millis(200);
 
-/// How long one attempt of a readiness check may take.
-const ATTEMPT_MAX: Duration = Duration::from_secs(10);
+/// The rest of such an output is as secret as what it saves, as when it has a key in two encodings.
+const WITHHELD: &str = "(the output is withheld, because the step saves values)";
 
 /// A step that did not succeed. Secrets are masked.
 #[derive(Clone, Debug, thiserror::Error)]
@@ -55,6 +57,7 @@ pub struct Operator {
     pub(super) members: Mutex<MemberState>,
     /// The contents of `{shared}`, if the nodes have copies.
     shared_archive: Mutex<String>,
+    pub(super) background: Mutex<BackgroundJobs>,
 }
 
 impl Operator {
@@ -76,7 +79,18 @@ impl Operator {
         members.outside.extend(config.description.spare_members(&topology));
         let (members, shared_archive) = (members.into(), Mutex::default());
         let (network, log) = (ClientsNetwork::OWN, log.into());
-        Self { config, topology, book, network, shells, log, members, shared_archive }
+        saved_values::clear();
+        Self {
+            config,
+            topology,
+            book,
+            network,
+            shells,
+            log,
+            members,
+            shared_archive,
+            background: Mutex::default(),
+        }
     }
 
     /// Runs the `prepare` steps of a node that has not started yet.
@@ -104,51 +118,6 @@ impl Operator {
     fn preparation(&self, node: NodeId) -> impl Iterator<Item = &Step> {
         let steps = self.config.description.cluster.prepare.iter();
         steps.filter(move |step| self.topology.select(step.on.as_deref()).contains(&node))
-    }
-
-    /// Runs the set-up steps, and waits until the readiness checks succeed or the run is
-    /// `interrupted`.
-    ///
-    /// # Errors
-    /// The first step that fails, or the check that still does after its timeout.
-    pub fn set_up(&self, interrupted: &dyn Fn() -> bool) -> Result<(), StepError> {
-        self.run_setup_steps(interrupted).and_then(|()| self.await_readiness(interrupted))
-    }
-
-    #[doc(hidden)]
-    pub fn run_setup_steps(&self, interrupted: &dyn Fn() -> bool) -> Result<(), StepError> {
-        let file = &self.config.description;
-        let late = file.nodes_after_setup(&self.topology);
-        for (step, node) in self.on_their_nodes(&file.cluster.setup) {
-            let started = [node]
-                .into_iter()
-                .chain(self.topology.start_order().concat())
-                .find(|it| !late.contains(it));
-            if !interrupted() {
-                self.run_logged(step, started.unwrap_or(node), interrupted)?;
-            }
-        }
-        Ok(())
-    }
-
-    #[doc(hidden)]
-    pub fn await_readiness(&self, interrupted: &dyn Fn() -> bool) -> Result<(), StepError> {
-        for (step, node) in self.on_their_nodes(&self.config.description.cluster.ready) {
-            let (began, timeout) = (Instant::now(), Timeout::or_default(step.timeout));
-            while let Err(error) = self.run(step, node, timeout.min(ATTEMPT_MAX), interrupted) {
-                if interrupted() {
-                    return Ok(());
-                }
-                if began.elapsed() > timeout {
-                    return Err(StepError {
-                        why: format!("{} after {timeout:?}", error.why),
-                        ..error
-                    });
-                }
-                std::thread::sleep(RETRY_EVERY);
-            }
-        }
-        Ok(())
     }
 
     /// Runs every teardown step, and gives those that failed.
@@ -321,7 +290,10 @@ impl Operator {
         timeout: Duration,
         cancelled: &dyn Fn() -> bool,
     ) -> Result<String, StepError> {
-        let (result, page) = self.run_unmasked(step, (node, subject), timeout, cancelled);
+        let (mut result, mut page) = self.run_unmasked(step, (node, subject), timeout, cancelled);
+        if result.is_ok() && !step.saves.is_empty() {
+            result = save_values(step, &std::mem::replace(&mut page.text, WITHHELD.to_owned()));
+        }
         masked_result(step, node, result, &page.text)
     }
 
@@ -340,6 +312,10 @@ impl Operator {
         let seat = Seat { data, non_members, shared, ..Seat::new(subject.0.into(), &nodes) };
         let mut output = Page::default();
         let mut attempt = || {
+            if let Some(name) = saved_values::first_missing_in(&serde_json::json!(step).to_string())
+            {
+                return Err(format!("no step has saved {name} yet"));
+            }
             match (&step.run, &step.request) {
                 (Some(command), _) => {
                     let shell = self.shells[me].as_ref().ok_or(NO_SHELL)?;
@@ -358,9 +334,7 @@ impl Operator {
                     }
                     result?;
                 }
-                (None, request) => {
-                    self.fetch(request.as_deref().unwrap_or_default(), seat, timeout, &mut output)?;
-                }
+                (None, _) => self.fetch(step, seat, timeout, &mut output)?,
             }
             let fill = |text: &str| seat.fill(text).map_err(|error| error.to_string());
             if let Some(wanted) = &step.equals {
@@ -395,13 +369,20 @@ impl Operator {
 
     fn fetch(
         &self,
-        request: &str,
+        step: &Step,
         seat: Seat<'_>,
         timeout: Duration,
         output: &mut Page,
     ) -> Result<(), String> {
         let SystemConfig { folder, description, ready_headers, .. } = &self.config;
-        let request = seat.fill(request).map_err(|error| error.to_string())?;
+        let fill =
+            |text: &str, escape| seat.fill_escaped(text, escape).map_err(|it| it.to_string());
+        let request = fill(step.request.as_deref().unwrap_or_default(), escape_for_url)?;
+        let body = step.body.as_deref().unwrap_or_default();
+        let body = fill(body, escape_in_body(body))?;
+        let header =
+            |(name, value): (&String, &String)| Ok((name.clone(), fill(value, str::to_owned)?));
+        let headers = step.headers.iter().map(header).collect::<Result<Vec<_>, String>>()?;
         let line = RequestLine::parse(&request).ok_or("expected a method and a path")?;
         let client_port = || {
             targets_clients::drivers::port(&description.system, &description.direct_client(), seat)
@@ -409,6 +390,7 @@ impl Operator {
         let port = line.port.map_or_else(client_port, Ok).map_err(|error| error.to_string())?;
         let address = SocketAddr::new(seat.nodes[seat.me].ip(), port);
         let probe = HttpProbe::new(folder, &description.client, ready_headers);
+        let probe = probe.and_then(|it| it.with_content(&headers, body));
         let probe = probe.map_err(|error| error.to_string())?;
         // Entering the clients' network is for good, so it takes a thread.
         let response = std::thread::scope(|scope| {
@@ -424,6 +406,17 @@ impl Operator {
         *output = page;
         if (200..300).contains(&status) { Ok(()) } else { Err(format!("status {status}")) }
     }
+}
+
+/// Saves all of a step's values, or none.
+fn save_values(step: &Step, output: &str) -> Result<(), String> {
+    let found = step.saves.iter().map(|(name, part)| {
+        Ok((name, part.find_in(output).map_err(|error| format!("cannot save {name}: {error}"))?))
+    });
+    for (name, value) in found.collect::<Result<Vec<_>, String>>()? {
+        saved_values::save(name, &value);
+    }
+    Ok(())
 }
 
 /// The end of a step as it may be stored and shown.

@@ -183,6 +183,7 @@ impl Cluster {
         let stdin = pipe::Receiver::from_owned_fd(io::stdin().as_fd().try_clone_to_owned()?)?;
         let (mut orders, mut busy) = (BufReader::new(stdin).lines(), FuturesUnordered::new());
         let mut functions = BTreeMap::<String, &'static str>::new();
+        let mut is_first_start = true;
         loop {
             let line = tokio::select! {
                 biased;
@@ -211,6 +212,10 @@ impl Cluster {
                 Order::AwaitReady { node, start } => {
                     self.starts[usize::from(node.0)].store(start.unwrap_or(0), Relaxed);
                     if let Some(start) = start {
+                        if std::mem::take(&mut is_first_start) {
+                            self.operator.begin_early_setup();
+                        }
+                        self.operator.begin_after_start(node);
                         self.in_thread(move |cluster| cluster.report_readiness(node, start));
                     }
                 }

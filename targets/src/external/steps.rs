@@ -1,6 +1,7 @@
 //! Commands and requests of a system's file that are not client operations: `[cluster]`, `[leader]`
 //! and `[faults.NAME]`.
 
+use super::saving::OutputPart;
 use serde::de::value::{MapAccessDeserializer, SeqAccessDeserializer};
 use serde::de::{self, MapAccess, SeqAccess, Visitor};
 use serde::{Deserialize, Deserializer, Serialize};
@@ -22,6 +23,13 @@ pub struct ClusterSteps {
     /// Run on each local node before its first start, to fill its data directory.
     #[serde(deserialize_with = "steps", skip_serializing_if = "Vec::is_empty")]
     pub prepare: Vec<Step>,
+    /// Run on each node after each of its starts.
+    #[serde(
+        rename = "after-start",
+        deserialize_with = "steps",
+        skip_serializing_if = "Vec::is_empty"
+    )]
+    pub(super) after_start: Vec<Step>,
     /// Run once, in order, when every node is ready.
     #[serde(deserialize_with = "steps")]
     pub setup: Vec<Step>,
@@ -53,7 +61,8 @@ impl ClusterSteps {
     /// The steps that need running nodes, except `version`, which a run can do without.
     pub(super) fn all(&self) -> impl Iterator<Item = &Step> {
         let invariants = self.verify.iter().chain(self.assert.values().flatten());
-        self.setup.iter().chain(&self.ready).chain(&self.teardown).chain(invariants)
+        let of_start = self.after_start.iter().chain(&self.setup).chain(&self.ready);
+        of_start.chain(&self.teardown).chain(invariants)
     }
 }
 
@@ -75,6 +84,20 @@ pub struct Step {
     pub on: Option<String>,
     /// How long it may take.
     pub timeout: Option<Timeout>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) body: Option<String>,
+    /// Beside those of `[client.headers]`.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub(super) headers: BTreeMap<String, String>,
+    /// The parts of its output that become `{saved:NAME}`.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub(super) saves: BTreeMap<String, OutputPart>,
+    /// Whether it is repeated until its timeout.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) retry: Option<bool>,
+    /// Whether it runs while the nodes start, because they are not ready without it.
+    #[serde(rename = "before-ready", skip_serializing_if = "std::ops::Not::not")]
+    pub(super) before_ready: bool,
     /// Whether its node is stopped.
     #[serde(skip)]
     pub(super) is_offline: bool,

@@ -131,6 +131,11 @@ impl Types {
             ("equals", text, "The text of every line of the output"),
             ("on", text, "A node, or a role to run on each of its nodes"),
             ("timeout", text, "The timeout"),
+            ("body", text, "The body of the request"),
+            ("headers", &self.headers, "Headers of the request"),
+            ("saves", &named(&self.any), "The parts of the output that become {saved:NAME}"),
+            ("retry", &self.switch, "Whether it is repeated until its timeout"),
+            ("before-ready", &self.switch, "Whether it runs before the nodes are ready"),
         ]);
         json!({ "anyOf": [text, step, { "type": "array", "items": { "anyOf": [text, texts, step] } }] })
     }
@@ -140,6 +145,7 @@ impl Types {
         table(&[
             ("prepare", &steps, "Run on each local node before it starts; a hunt reuses the data"),
             ("reuse-setup", &self.switch, "Whether a copy of the data can replace the setup"),
+            ("after-start", &steps, "Run on each node after each of its starts"),
             ("setup", &steps, "Run once, when every node is ready"),
             ("ready", &steps, "Retried until they succeed"),
             ("teardown", &steps, "Run once, after the final reads"),
@@ -238,7 +244,15 @@ impl Types {
     }
 
     fn client(&self) -> Value {
-        let more = [("version", &self.text, "For read: where to find the version in the response")];
+        let Self { any, responses, switch, .. } = self;
+        let more = [
+            ("version", any, "For read: where to find the version in the response"),
+            ("then", &json!({ "type": ["object", "array"] }), "The requests that follow this one"),
+            ("saves", &named(any), "The parts of the response that become {saved:NAME}"),
+            ("again", responses, "Responses after which the request is repeated"),
+            ("done", responses, "Responses with which the operation succeeds at once"),
+            ("read-only", switch, "Whether this request has no effect"),
+        ];
         let operation = table(&[&self.request()[..], &more].concat());
         let keys =
             key_names().into_iter().map(|name| (name, &self.any, "See docs/reference/clients.md"));

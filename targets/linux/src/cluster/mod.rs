@@ -295,6 +295,12 @@ impl RealCluster {
         self.nodes.iter().map(|node| node.shell()).collect()
     }
 
+    /// To be called before the first start.
+    #[doc(hidden)]
+    pub fn observe_starts(&self, observer: Box<dyn output::StartObserver>) {
+        self.desk.observe_starts(observer);
+    }
+
     /// Where the leader of a user's system is reported.
     pub fn announcer(&self) -> Announcer {
         Announcer {

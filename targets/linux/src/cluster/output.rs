@@ -5,7 +5,8 @@
 
 use std::collections::VecDeque;
 use std::io::{BufRead, BufReader, Read};
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::panic::{RefUnwindSafe, UnwindSafe};
+use std::sync::{Mutex, MutexGuard, OnceLock, PoisonError};
 use std::thread::{self, Thread};
 use targets_core::environment::{NodeEvent, NodeNews};
 use targets_core::links::NodeId;
@@ -23,6 +24,12 @@ const NOBODY: u64 = 0;
 pub struct NewsDesk {
     parse: fn(&str) -> Option<NodeEvent>,
     state: Mutex<DeskState>,
+    start_observer: OnceLock<Box<dyn StartObserver>>,
+}
+
+/// Is told of every start of a node's process, whoever has caused it. It must not block.
+pub trait StartObserver: std::fmt::Debug + Send + Sync + UnwindSafe + RefUnwindSafe {
+    fn node_started(&self, node: NodeId);
 }
 
 #[derive(Debug, Default)]
@@ -39,12 +46,19 @@ impl NewsDesk {
     /// A desk for so many nodes, whose status lines `parse` understands.
     pub fn new(nodes: u8, parse: fn(&str) -> Option<NodeEvent>) -> Self {
         let generations = vec![0; usize::from(nodes)];
-        Self { parse, state: Mutex::new(DeskState { generations, ..DeskState::default() }) }
+        let state = Mutex::new(DeskState { generations, ..DeskState::default() });
+        Self { parse, state, start_observer: OnceLock::new() }
+    }
+
+    /// A desk keeps its first observer.
+    pub(super) fn observe_starts(&self, observer: Box<dyn StartObserver>) {
+        self.start_observer.get_or_init(|| observer);
     }
 
     /// A node's process was started for the so-manieth time.
     pub fn born(&self, node: NodeId, generation: u64) {
         self.lock().generations[usize::from(node.0)] = generation;
+        self.start_observer.get().into_iter().for_each(|it| it.node_started(node));
     }
 
     /// Adds news. `Serving` of a process that has been replaced is old: its successor does not

@@ -1,6 +1,7 @@
 //! A system's whole file, and what follows from it. Its client driver answers whatever depends on
 //! the protocol.
 
+mod saved_values;
 mod start_order;
 mod validation;
 
@@ -412,6 +413,7 @@ impl SystemFile {
     /// The first one, with what to do.
     pub fn check(&self) -> Result<(), ConfigError> {
         Validation::new(self).check()?;
+        self.check_saved_values()?;
         let driver = self.driver()?;
         self.client.check_keys(driver)?;
         if driver.name() == targets_clients::drivers::STDIO

@@ -4,7 +4,7 @@ use super::SystemFile;
 use crate::external::FaultCommand;
 use crate::external::effects::Effects;
 use crate::external::membership::{MemberStep, Membership};
-use crate::external::steps::{LeaderProbe, RequestLine, Step};
+use crate::external::steps::{ClusterSteps, LeaderProbe, RequestLine, Step};
 use checkers_core::service::effects::SUBMIT;
 use serde_json::Value;
 use std::net::{Ipv4Addr, SocketAddr};
@@ -56,6 +56,7 @@ impl<'a> Validation<'a> {
             }
         }
         cluster.all().chain(&cluster.version).try_for_each(|step| self.check_step(step))?;
+        check_lifecycle_keys(cluster)?;
         cluster.assert.keys().try_for_each(|name| check_name("[cluster.assert]", name))?;
         self.check_effects()?;
         let mut invariants = cluster.assert.values().flatten().chain(&cluster.verify);
@@ -106,6 +107,9 @@ impl<'a> Validation<'a> {
 
     /// Validates the placeholders of a configuration file.
     pub(super) fn check_template(&self, path: &str, text: &str) -> Result<(), ConfigError> {
+        if targets_core::saved_values::names_in(text).next().is_some() {
+            return Err(format!("{path}: a configuration file cannot use {{saved:NAME}}; pass it in `start` or `environment`").into());
+        }
         self.seat().fill(&escape_foreign_braces(text)).map(drop).map_err(|mut error| {
             path.clone_into(&mut error.text);
             error.into()
@@ -311,12 +315,20 @@ impl<'a> Validation<'a> {
             (None, Some(request)) => check_request("request", &self.seat().fill(request)?)?,
             _ => return Err("a step needs either run or request".into()),
         }
+        if step.request.is_none() && (step.body.is_some() || !step.headers.is_empty()) {
+            return Err("`body` and `headers` need `request`".into());
+        }
+        for (name, part) in &step.saves {
+            part.check().map_err(|error| format!("saves.{name}: {error}"))?;
+        }
         if step.contains.is_some() && step.equals.is_some() {
             return Err("a step takes either contains or equals".into());
         }
         step.contains
             .iter()
             .chain(&step.equals)
+            .chain(&step.body)
+            .chain(step.headers.values())
             .try_for_each(|it| self.seat().fill(it).map(drop))?;
         self.check_selector(step.on.as_deref())
     }
@@ -347,6 +359,23 @@ impl<'a> Validation<'a> {
             Some(name) => Err(ConfigError::UnknownName { kind: "node or role", name, known }),
             None => Ok(()),
         }
+    }
+}
+
+/// Only the steps that bring a cluster into service are retried and save values.
+fn check_lifecycle_keys(cluster: &ClusterSteps) -> Result<(), ConfigError> {
+    let ClusterSteps { prepare, setup, after_start, ready, verify, teardown, version, .. } =
+        cluster;
+    let others = || {
+        [prepare, verify, teardown, version].into_iter().chain(cluster.assert.values()).flatten()
+    };
+    if others().any(|step| !step.saves.is_empty() || step.retry.is_some()) {
+        return Err("`saves` and `retry` apply only to setup, after-start and ready".into());
+    }
+    let later_setup = setup.iter().skip_while(|step| step.before_ready);
+    match later_setup.chain(after_start).chain(ready).chain(others()).any(|it| it.before_ready) {
+        true => Err("`before-ready` applies only to the first steps of setup".into()),
+        false => Ok(()),
     }
 }
 
