@@ -16,6 +16,8 @@ use serde_json::{Map, Value, json};
 use std::path::Path;
 use targets_systems::catalogue::{all, example};
 
+const COMMON_GROUPS: [&str; 6] = ["partition", "kill", "pause", "clock", "power", "disk"];
+
 /// Lists.
 pub(super) fn list(args: &ListArgs) -> Result<Ending, Failure> {
     match args.what {
@@ -98,6 +100,11 @@ fn faults(as_json: bool) -> Result<Ending, Failure> {
             [shown, display_name(&class).to_owned(), places, about + &alias]
         })
         .collect();
+    let common = GROUPS.iter().filter(|group| COMMON_GROUPS.contains(&group.name));
+    let common = Vec::from_iter(common.map(|it| [it.name, it.about].map(str::to_owned)));
+    say("Most tests need only these groups, as in --faults partition,kill,power:");
+    say(&listing(["group", "about"], &common));
+    say("\nAll faults and groups:");
     say(&listing_within(["fault", "in", "on", "about"], &rows, 60));
     Ok(Ending::Valid)
 }

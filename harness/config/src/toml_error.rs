@@ -27,6 +27,9 @@ const CONTEXT_CHARS: usize = 80;
 /// So many characters are kept at each end of a message, which may quote a key or a value.
 const MESSAGE_END_CHARS: usize = 500;
 
+/// An error lists no more known keys than this, since the reference does that better.
+const LISTED_KEYS_MAX: usize = 12;
+
 /// A place in a text.
 #[derive(Debug)]
 pub struct Location {
@@ -76,15 +79,37 @@ pub fn shorten(message: &str) -> String {
 /// What the parser says of this text, with a long line cut around the error.
 pub fn describe(text: &str, error: &toml::de::Error) -> String {
     // serde says: unknown field `a`, expected one of `b`, `c`
-    let mut names = error.message().split('`').skip(1).step_by(2);
-    let unknown = names.next().filter(|_| error.message().starts_with("unknown "));
-    let nearest = unknown.and_then(|name| targets_core::user_input::nearest(name, names));
-    let hint = nearest.map(|name| format!("\ndid you mean `{name}`?")).unwrap_or_default();
-    located(text, error) + &hint
+    let names = Vec::from_iter(error.message().split('`').skip(1).step_by(2));
+    let Some((unknown, known)) =
+        names.split_first().filter(|_| error.message().starts_with("unknown "))
+    else {
+        return located(text, error, error.message());
+    };
+    let message = match error.message().split_once(", expected one of ") {
+        Some((start, _)) if known.len() > LISTED_KEYS_MAX => start,
+        _ => error.message(),
+    };
+    let hint = suggestion(unknown, known).map(|name| format!("\ndid you mean `{name}`?"));
+    located(text, error, message) + &hint.unwrap_or_default()
 }
 
-fn located(text: &str, error: &toml::de::Error) -> String {
-    let message = shorten(error.message());
+/// The key that was probably meant: by its spelling, or by the method that it is named after.
+fn suggestion<'a>(unknown: &str, known: &[&'a str]) -> Option<&'a str> {
+    let of_method = match unknown {
+        "get" => "read",
+        "put" | "set" | "post" => "write",
+        _ => "",
+    };
+    // Two edits turn any word of three letters into many others.
+    let is_close =
+        |name: &&str| name.len() > 3 || unknown.chars().filter(|c| name.contains(*c)).count() > 1;
+    let by_spelling =
+        || targets_core::user_input::nearest(unknown, known.iter().copied()).filter(is_close);
+    known.iter().copied().find(|name| *name == of_method).or_else(by_spelling)
+}
+
+fn located(text: &str, error: &toml::de::Error, message: &str) -> String {
+    let message = shorten(message);
     match error.span().map(|place| Location::of(text, place)) {
         Some(Location { line, column, excerpt, is_cut })
             if is_cut || message != error.message() =>
@@ -98,6 +123,17 @@ fn located(text: &str, error: &toml::de::Error) -> String {
 
 #[cfg(test)]
 mod tests {
+    #[test]
+    fn a_mistyped_key_gets_a_short_message_and_no_wild_guess() {
+        for (key, suggested) in [("get", Some("read")), ("wirte", Some("write")), ("new", None)] {
+            let text = format!("[client]\n{key} = 1");
+            let error = toml::from_str::<targets::external::SystemFile>(&text).unwrap_err();
+            let message = super::describe(&text, &error);
+            let hint = message.split_once("did you mean `").map(|it| it.1.trim_end_matches("`?"));
+            assert!(hint == suggested && message.len() < 150, "{message}");
+        }
+    }
+
     #[test]
     fn a_line_with_a_mistake_is_quoted_without_its_secrets() {
         for line in [

@@ -42,6 +42,7 @@ mod slow {
     mod client_programs;
     pub(crate) mod clusters;
     mod crash_states;
+    mod cut_connections;
     mod docker;
     pub(crate) mod events;
     mod exec;
@@ -50,10 +51,12 @@ mod slow {
     mod fault_effects;
     mod file_operations;
     mod hosts;
+    mod init_like;
     mod known_findings;
     mod kubernetes_mock;
     mod leader_faults;
     mod libraries;
+    mod lifecycle_steps;
     mod limits;
     mod logins;
     mod maelstrom;

@@ -91,7 +91,7 @@ pub(crate) fn require_openssl() -> bool {
     require_command(Prerequisite::Openssl, &["openssl", "version"])
 }
 
-fn require_zookeeper() -> bool {
+pub(crate) fn require_zookeeper() -> bool {
     require_path(Prerequisite::Zookeeper, "/usr/share/java/zookeeper.jar")
         && require_command(Prerequisite::Java, &["java", "-version"])
         && require_namespaces()

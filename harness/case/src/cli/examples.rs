@@ -43,6 +43,8 @@ pub(crate) const INIT: &str = "\
 Examples:
   # Answer a few prompts, and write ./tribunal.toml
   tribunal init
+  # Start from a file that works for etcd; `tribunal init --like` lists the servers
+  tribunal init --like etcd
   # Describe a system that is tested through your own client program
   tribunal init --name mykv --nodes 3 --port 8080 --client program
 

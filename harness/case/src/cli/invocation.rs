@@ -249,6 +249,10 @@ pub struct RunFlags {
 
 #[derive(Debug, Default, Args)]
 pub struct InitFlags {
+    /// Start from the files with which Tribunal tests this server; without a name, list them
+    #[arg(long, value_name = "SERVER", conflicts_with_all = ["start", "port", "nodes", "client", "service", "compose"])]
+    pub like: Option<Option<String>>,
+
     /// Describe a service with a database, whose requests are retried and have side effects
     #[arg(long)]
     pub service: bool,

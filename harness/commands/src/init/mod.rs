@@ -1,25 +1,28 @@
 //! `tribunal init`: writes the description of somebody's own system, from flags or from answers.
 
 mod compose;
+mod like;
 mod registers;
 mod service;
 
 use harness_case::cli::InitArgs;
 use harness_case::cli::invocation::InitFlags;
 use harness_config::exit::{Ending, Failure};
-use harness_config::terminal::screen::say;
+use harness_config::terminal::screen::{listing, say};
 use harness_config::terminal::shell;
 use std::io::{self, BufRead, IsTerminal, Write};
+use std::os::unix::fs::OpenOptionsExt;
+use std::path::Path;
 use targets::external::SystemFile;
 
 /// Asks for what no flag says, and writes the file. An old one is never replaced.
 pub(super) fn init(args: &InitArgs, flags: &InitFlags) -> Result<Ending, Failure> {
-    let file = args.output.display();
-    let taken = || {
-        Failure::Usage(format!("{file} exists: choose another name with --output, or remove it"))
-    };
+    if flags.like == Some(None) {
+        say(&listing(["--like", "package", "configuration"], &like::list()));
+        return Ok(Ending::Valid);
+    }
     if args.output.exists() {
-        return Err(taken());
+        return Err(taken(&args.output));
     }
     let is_built_in = flags.client.and_then(compose::usual_port).is_some();
     if flags.service && is_built_in {
@@ -33,7 +36,14 @@ pub(super) fn init(args: &InitArgs, flags: &InitFlags) -> Result<Ending, Failure
                         .contains("service"),
         )
     };
+    let mut helpers = Vec::new();
     let text = match &flags.compose {
+        _ if let Some(Some(server)) = &flags.like => {
+            let template = like::template(server, args.name.as_deref())?;
+            let beside = |(name, text)| (args.output.with_file_name(name), text);
+            helpers.extend(template.helpers.into_iter().map(beside));
+            template.system_file
+        }
         Some(compose) => compose::system_file(args, flags, compose)?,
         None if !is_built_in && is_service()? => service::of_processes(args),
         None => database_file(args, flags)?,
@@ -42,15 +52,33 @@ pub(super) fn init(args: &InitArgs, flags: &InitFlags) -> Result<Ending, Failure
     let checked =
         read.and_then(|description| description.check().map_err(|error| error.to_string()));
     checked.map_err(|error| Failure::Usage(format!("nothing was written: {error}")))?;
-    let written = std::fs::File::create_new(&args.output)
-        .and_then(|mut output| output.write_all(text.as_bytes()));
-    written.map_err(|error| match error.kind() {
-        io::ErrorKind::AlreadyExists => taken(),
-        _ => Failure::SetUp(format!("{file} cannot be written: {error}")),
-    })?;
+    if let Some((path, _)) = helpers.iter().find(|(path, _)| path.exists()) {
+        let path = path.display();
+        return Err(Failure::Usage(format!("{path} exists: use --output in another directory")));
+    }
+    write_new_file(&args.output, &text)?;
+    let mut written = args.output.display().to_string();
+    for (path, text) in &helpers {
+        write_new_file(path, text)?;
+        written += &format!(", {}", path.display());
+    }
     let path = shell::path(&args.output);
-    say(&format!("wrote {file}. Review it, then run: tribunal try {path}"));
+    say(&format!("wrote {written}. Review it, then run: tribunal try {path}"));
     Ok(Ending::Valid)
+}
+
+fn taken(path: &Path) -> Failure {
+    let path = path.display();
+    Failure::Usage(format!("{path} exists: choose another name with --output, or remove it"))
+}
+
+fn write_new_file(path: &Path, text: &str) -> Result<(), Failure> {
+    let mode = if text.starts_with("#!") { 0o777 } else { 0o666 };
+    let file = std::fs::File::options().write(true).create_new(true).mode(mode).open(path);
+    file.and_then(|mut file| file.write_all(text.as_bytes())).map_err(|error| match error.kind() {
+        io::ErrorKind::AlreadyExists => taken(path),
+        _ => Failure::SetUp(format!("{} cannot be written: {error}", path.display())),
+    })
 }
 
 fn database_file(args: &InitArgs, flags: &InitFlags) -> Result<String, Failure> {

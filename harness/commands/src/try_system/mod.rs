@@ -63,10 +63,19 @@ pub(super) fn try_system(
     }
     tried.spec.launch(&tried.run, |site| {
         let _activity = Activity::begin(tried.spec.spec.progress, "waiting for the nodes");
-        let ending = talk(&tried, site);
-        // Nothing of it is worth keeping but what was said.
-        tried.run.remove_if_unused();
-        ending
+        match talk(&tried, site) {
+            Err(Failure::SetUp(why)) if tried.run.file("nodes").exists() => {
+                harness_run::trial::keep_only_logs(&tried.spec, &tried.run);
+                Err(Failure::SetUp(format!(
+                    "{why}\nthe logs are in {}",
+                    tried.run.path().display()
+                )))
+            }
+            ending => {
+                tried.run.remove_if_unused();
+                ending
+            }
+        }
     })
 }
 

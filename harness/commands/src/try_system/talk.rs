@@ -378,7 +378,10 @@ impl<'a> Talk<'a> {
             && heard.is_some()
             && !is_unreadable(why)
             && !is_for_good(why);
-        match (of_workload.as_ref().or(self.asks.client.request(op.f)), heard.and_then(status)) {
+        // The last response of a sequence need not belong to its first request.
+        let only_request =
+            self.asks.client.request(op.f).filter(|_| !self.asks.client.has_sequence(op.f));
+        match (of_workload.as_ref().or(only_request), heard.and_then(status)) {
             _ if let Some(reason) = why.strip_prefix(checkers::logins::REFUSED) => {
                 let cause =
                     format!("the client's login is rejected: {}", harmless_sentence(reason));
@@ -393,8 +396,7 @@ impl<'a> Talk<'a> {
                 };
                 match diagnosis::of_answer(self.interface, request, op, heard, wanted) {
                     Some(cause) => {
-                        let log = (status >= 500).then(|| self.log_of(node));
-                        self.findings.add(node, cause, log);
+                        self.findings.add(node, cause, (status >= 400).then(|| self.log_of(node)));
                     }
                     None => self.refused.push((node, op.f)),
                 }

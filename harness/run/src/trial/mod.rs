@@ -163,6 +163,12 @@ struct Trial<'a> {
     warnings: Warnings,
 }
 
+/// Removes the data of a cluster that was only tried, and masks the secrets in its logs.
+pub fn keep_only_logs(case: &TestCase, run: &RunDir) {
+    crate::cluster::remove_data(case, run);
+    drop(secret_guard::SecretGuard::new(case, run, false));
+}
+
 impl Trial<'_> {
     fn hold(&self) -> Result<Ending, Failure> {
         let (run, case) = (self.run, self.case);
