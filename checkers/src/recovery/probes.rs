@@ -102,7 +102,7 @@ impl Availability {
         };
         let errors = self.errors.iter().map(|(node, error)| format!("{node}: {error:.110}"));
         format!(
-            "{} of the nodes should {} after the faults, but only {} did within {} ({})",
+            "{} of the nodes should {} after the faults, but {} did within {} ({})",
             self.required,
             quoted(&what, TEXT_CHARS_MAX),
             self.serving.len(),

@@ -3,6 +3,8 @@
 /// The attempts of a first window, and of the smallest baseline that it can be compared with.
 const ATTEMPTS: u64 = 16;
 
+const DOUBLINGS_MAX: u32 = 3;
+
 /// A window needs this percentage of the baseline's share of successes.
 const REQUIRED_PERCENT: u64 = 90;
 
@@ -19,9 +21,9 @@ impl Baseline {
         self.attempts >= ATTEMPTS
     }
 
-    /// A repeated window is twice as long, so that a broken node does not pass one of many by luck.
-    pub fn window(self, is_repeated: bool) -> Window {
-        let attempts = if is_repeated { 2 * ATTEMPTS } else { ATTEMPTS };
+    /// Each doubt about a node doubles its window, so that it does not pass one of many by luck.
+    pub fn window(self, doubts: u32) -> Window {
+        let attempts = ATTEMPTS << doubts.min(DOUBLINGS_MAX);
         // Two imagined failures keep a short, lucky baseline from demanding too much.
         let required =
             (attempts * self.successes * REQUIRED_PERCENT).div_ceil((self.attempts + 2) * 100);
@@ -50,6 +52,15 @@ impl Window {
         is_decided.then_some(self.successes >= self.required)
     }
 
+    /// How many attempts it has at most.
+    pub fn attempts(&self) -> u64 {
+        self.attempts
+    }
+
+    pub fn has_successes(&self) -> bool {
+        self.successes > 0
+    }
+
     /// Adds the counts to the last error, if the node serves in part.
     pub fn describe_failure(&self, error: &str) -> String {
         if self.successes == 0 {
@@ -71,7 +82,7 @@ mod tests {
 
     /// Whether a node passes if every `period`-th attempt fails.
     fn passes(successes: u64, attempts: u64, period: u64) -> bool {
-        let mut window = Baseline { successes, attempts }.window(true);
+        let mut window = Baseline { successes, attempts }.window(1);
         (1..).find_map(|attempt| window.add_attempt(attempt % period != 0)).unwrap()
     }
 

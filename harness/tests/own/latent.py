@@ -1,10 +1,12 @@
 """latent.py BUG DATA ADDRESS PRIMARY: registers in files on one node, with bugs that begin at a restart."""
 
+import itertools
 import os
 import signal
 import socket
 import sys
 import threading
+import time
 import traceback
 
 bug, data, address, primary = sys.argv[1:]
@@ -29,6 +31,8 @@ def answer(path):
         return 200, ""
     is_read_only = bug == "read-only" or os.path.exists("frozen")
     if bug == "zombie" or is_read_only and value or bug == "odd-keys" and int(key) % 2:
+        return 503, ""
+    if bug == "flaps" and time.monotonic() % 1 < 0.5:
         return 503, ""
     if address != primary:
         return 307, ""
@@ -73,5 +77,9 @@ if bug in ("thread", "handled"):
 if bug == "timer":
     threading.Timer(60, lambda *keys: [os.remove(f"keys/{key}") for key in keys], os.listdir("keys")).start()
 listener = socket.create_server((address, 8080))
-while True:
-    threading.Thread(target=serve, args=listener.accept()[:1]).start()
+for count in itertools.count():
+    connection, _ = listener.accept()
+    if bug == "drops" and count % 2:
+        connection.close()
+    else:
+        threading.Thread(target=serve, args=[connection]).start()

@@ -10,6 +10,8 @@ use std::process::ExitStatus;
 /// So many crashes of a node's children are kept, and as many other exits.
 const EXITS_MAX: usize = 4096;
 
+const SIGKILL: i32 = 9;
+
 /// The end of a descendant of a node's process.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ChildExit {
@@ -22,6 +24,9 @@ pub struct ChildExit {
     /// Its command, if that is one of the [`PermanentChildren`].
     #[serde(default)]
     pub permanent_command: Option<CommandHash>,
+    /// Whether that command was never seen with a socket of its own.
+    #[serde(default)]
+    pub is_helper: bool,
 }
 
 impl ChildExit {
@@ -32,7 +37,7 @@ impl ChildExit {
     }
 }
 
-/// A hash of the command line with which a child has executed a program.
+/// A hash of the command line with which a child has executed a program, or the port that it serves.
 pub type CommandHash = u64;
 
 /// Tells a node's permanent children, such as a server under a loop in its start script, from
@@ -77,7 +82,7 @@ pub fn decode_wait_status(status: i32) -> Exit {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ChildExits {
     by_node: BTreeMap<(NodeId, bool), VecDeque<ChildExit>>,
-    /// The error codes of permanent children, which a run takes while it goes on.
+    /// The error exits of permanent children, which a run takes while it goes on.
     permanent_errors: VecDeque<(NodeId, ChildExit)>,
 }
 
@@ -87,7 +92,9 @@ impl ChildExits {
         if child.exit == Exit::Code(0) {
             return;
         }
-        if child.permanent_command.is_some() && matches!(child.exit, Exit::Code(_)) {
+        // SIGKILL comes from the kernel's lack of memory, or from a supervisor that gives up.
+        let is_error = matches!(child.exit, Exit::Code(_) | Exit::Signal(SIGKILL));
+        if child.permanent_command.is_some() && is_error {
             if self.permanent_errors.len() == EXITS_MAX {
                 self.permanent_errors.remove(EXITS_MAX / 2);
             }

@@ -8,6 +8,7 @@
 
 use super::clock::open_process;
 use super::process_events::{ProcessEvent, ProcessEvents};
+use super::process_sockets::OwnSockets;
 use super::process_stat::ProcessStat;
 use super::sys;
 use checkers_core::history::model::Exit;
@@ -38,6 +39,9 @@ const NEW_IDS_MAX: i32 = 4096;
 /// later once in as many.
 const SCANS_OF_NEW_PROCESS: u64 = 200;
 
+/// Sockets are costly to read, so a process is inspected only in about its first minute.
+const SCANS_WITH_SOCKETS: u64 = 12_000;
+
 /// The zombies of other users show a status of 0, so their parent gets so many scans to wait for
 /// them. The first process of a container may never do that.
 const SCANS_OF_ZOMBIE: u64 = 200;
@@ -61,6 +65,8 @@ struct State {
     serving: BTreeSet<NodeId>,
     exits: ChildExits,
     permanent: BTreeMap<NodeId, PermanentChildren>,
+    /// The permanent commands that have opened a socket in any of their lives.
+    networked: BTreeSet<CommandHash>,
 }
 
 #[derive(Debug)]
@@ -71,6 +77,9 @@ struct Watched {
     is_child: bool,
     program: String,
     command: Option<CommandHash>,
+    has_sockets: bool,
+    /// It identifies a server whose command line differs at each start.
+    listening_port: Option<u16>,
     /// Since it was found, or since it ended.
     scans: u64,
     end_unix_us: Option<i64>,
@@ -94,6 +103,7 @@ impl ChildWatch {
             serving: BTreeSet::new(),
             exits: ChildExits::default(),
             permanent: BTreeMap::new(),
+            networked: BTreeSet::new(),
         };
         state.scanned = [state.last_id().ok_or(io::ErrorKind::InvalidData)?; 2];
         let state = Arc::new(Mutex::new(state));
@@ -127,12 +137,13 @@ impl ChildWatch {
 
     /// From now on, a child that ends before any scan has found it counts as a lost status.
     pub fn node_serves(&self, node: NodeId) {
-        let State { serving, processes, permanent, .. } = &mut *self.lock();
+        let State { serving, processes, permanent, networked, .. } = &mut *self.lock();
         serving.insert(node);
         let permanent = permanent.entry(node).or_default();
         for (id, process) in processes.iter_mut().filter(|(_, it)| it.node == node && it.is_child) {
-            process.command = command_hash(*id).or(process.command);
-            process.command.into_iter().for_each(|command| permanent.add_running(command));
+            process.identify(*id);
+            process.identities().for_each(|identity| permanent.add_running(identity));
+            networked.extend(process.identities().filter(|_| process.has_sockets));
         }
         permanent.node_serves();
     }
@@ -170,11 +181,14 @@ impl ChildWatch {
             }
         }
         state.receive_events();
-        let State { processes, exits, events, permanent, .. } = &mut *state;
+        let State { processes, exits, events, permanent, networked, .. } = &mut *state;
         processes.retain(|id, process| match process.update(*id, events.is_some()) {
             Some(mut exit) if process.is_child => {
                 let permanent = permanent.entry(process.node).or_default();
-                exit.permanent_command = permanent.add_exit(process.command, exit.exit);
+                let known = process.identities().map(|it| permanent.add_exit(Some(it), exit.exit));
+                exit.permanent_command = known.fold(None, Option::or);
+                networked.extend(exit.permanent_command.filter(|_| process.has_sockets));
+                exit.is_helper = exit.permanent_command.is_some_and(|it| !networked.contains(&it));
                 exits.add(process.node, exit);
                 false
             }
@@ -208,7 +222,7 @@ impl State {
                     let by_origin = || format!("started by {}", it.program);
                     (it.program, it.status) =
                         (program_name(process).unwrap_or_else(by_origin), None);
-                    it.command = command_hash(process);
+                    (it.command, it.listening_port) = (command_hash(process), None);
                 }
                 ProcessEvent::Exit { process, status } => {
                     self.processes.entry(process).and_modify(|it| it.status = Some(status));
@@ -290,6 +304,8 @@ impl Watched {
             is_child,
             program,
             command: None,
+            has_sockets: false,
+            listening_port: None,
             scans: 0,
             end_unix_us: None,
             status: None,
@@ -310,6 +326,21 @@ impl Watched {
             !std::mem::replace(was_gone, is_gone)
         });
         previous.is_some() && count > previous && !is_explained
+    }
+
+    fn identify(&mut self, id: i32) {
+        self.command = command_hash(id).or(self.command);
+        let is_wanted = self.command.is_some()
+            && self.listening_port.is_none()
+            && self.scans < SCANS_WITH_SOCKETS;
+        if let Some(sockets) = is_wanted.then(|| OwnSockets::of(id)).flatten() {
+            (self.has_sockets, self.listening_port) = (true, sockets.listening_port());
+        }
+    }
+
+    /// What stays the same when it is started again.
+    fn identities(&self) -> impl Iterator<Item = CommandHash> {
+        self.command.into_iter().chain(self.listening_port.map(CommandHash::from))
     }
 
     fn note_end(&mut self) {
@@ -333,7 +364,7 @@ impl Watched {
             if self.is_child
                 && (self.scans.is_power_of_two() || self.scans.is_multiple_of(SCANS_OF_NEW_PROCESS))
             {
-                self.command = command_hash(id).or(self.command);
+                self.identify(id);
             }
             if is_due
                 && self.descriptor.is_none()
@@ -357,7 +388,7 @@ impl Watched {
 }
 
 fn lost_exit(program: String, unix_us: i64) -> ChildExit {
-    ChildExit { program, exit: Exit::Unknown, unix_us, permanent_command: None }
+    ChildExit { program, exit: Exit::Unknown, unix_us, permanent_command: None, is_helper: false }
 }
 
 /// Nothing for a process that has only forked, such as the handler of a connection: it has the

@@ -30,6 +30,7 @@ pub mod netlink;
 pub mod nursery;
 pub mod probe;
 mod process_events;
+mod process_sockets;
 pub mod process_stat;
 pub mod refusal;
 pub(crate) mod relatives;

@@ -47,7 +47,8 @@ pub fn incidents<'a>(history: &'a History, disk_faults: &[DiskFault]) -> Vec<Inc
         }
         let is_assertion = || lines.iter().any(|line| adapter::is_logged_assertion(line));
         let kind = kind.or_else(|| is_assertion().then_some(FailureKind::Assertion));
-        let is_child_exit = kind == Some(FailureKind::ChildFailed);
+        let is_child_exit =
+            matches!(kind, Some(FailureKind::ChildFailed | FailureKind::HelperFailed));
         let disks = context.disk_faults_of(&node);
         let disks =
             Vec::from_iter(disks.filter(|(it, span)| is_near(span, time_ns, it.grace_ns())));
@@ -92,16 +93,21 @@ pub fn watched_until_ns(history: &History) -> u64 {
     if model.faults.iter().any(|fault| fault.ended.is_none()) {
         return 0;
     }
-    let mut errors_by_node = BTreeMap::<String, Vec<(u64, Ruling)>>::new();
+    let mut errors_by_node = BTreeMap::<String, Vec<(u64, bool)>>::new();
     for incident in incidents(history, &[]) {
         let is_error = incident.is_child_exit
             || incident.exit.is_some_and(|it| it.exit != Exit::Code(0) && !it.is_outside_cluster);
+        // The loop of a helper is decided by its warning, and would be watched for ever.
+        let is_decided = incident.is_child_exit && incident.ruling == Ruling::Warning;
         if let Some(time_ns) = incident.time_ns.filter(|_| is_error) {
-            errors_by_node.entry(incident.node).or_default().push((time_ns, incident.ruling));
+            errors_by_node
+                .entry(incident.node)
+                .or_default()
+                .push((time_ns, is_decided || incident.ruling > Ruling::Warning));
         }
     }
-    let until_ns = |(node, errors): (&String, &Vec<(u64, Ruling)>)| {
-        let (failed_ns, _) = errors.iter().max().filter(|(_, it)| *it <= Ruling::Warning)?;
+    let until_ns = |(node, errors): (&String, &Vec<(u64, bool)>)| {
+        let (failed_ns, _) = errors.iter().max().filter(|(_, is_decided)| !is_decided)?;
         let kills = model.faults.iter().filter(|fault| fault.killed.contains(node));
         let restarts = kills.filter_map(|fault| Some(fault.ended?.time_ns));
         let starts = restarts.chain(errors.iter().map(|(time_ns, _)| *time_ns));

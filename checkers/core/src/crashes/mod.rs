@@ -215,11 +215,14 @@ impl Finding {
         let when = time_ns.map(|ns| format!(" at {}", seconds(ns))).unwrap_or_default();
         let what = match exit {
             Some(exit) => format!("died{when}: {}", quoted(&exit.describe(), LINE_CHARS_MAX)),
-            None if *is_child_exit => format!("is in a crash loop{when}"),
+            None if *is_child_exit => {
+                format!("is in a crash loop{when}: {}", quoted(&log.concat(), LINE_CHARS_MAX))
+            }
             None => format!("reported a failure{when}"),
         };
         let lines = Vec::from_iter(log.iter().map(|line| quoted(line, LINE_CHARS_MAX)));
-        let log = (!log.is_empty()).then(|| quoted(&lines.join(" | "), LOG_CHARS_MAX));
+        let log =
+            (!log.is_empty() && !is_child_exit).then(|| quoted(&lines.join(" | "), LOG_CHARS_MAX));
         Self { index: *index, time_ns: *time_ns, node: node.clone(), what, log }
     }
 }

@@ -17,7 +17,10 @@ pub(super) const PROBE_GRACE_S: u64 = 15;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum FailureKind {
-    /// A child process that was a permanent part of its node has exited with an error code.
+    /// As [`Self::ChildFailed`], for one without sockets. Its code may be an ordinary result, such
+    /// as the timeout of a program that watches a file.
+    HelperFailed,
+    /// A child process that was a permanent part of its node has ended with an error.
     ChildFailed,
     /// An exception that ended one request, and that the server's library has caught.
     InRequest,
@@ -147,14 +150,21 @@ pub const RULES: &[Rule] = &[
         ruling: Ruling::Note(Reason::UncaughtException),
     },
     Rule {
-        condition: "a process exits with an error for the third time since all faults have been \
-                    healed for 10 s",
-        applies: |it| it.errors_since_heal >= 3,
+        condition: "a node, or a child process with sockets, exits with an error for the third \
+                    time since all faults have been healed for 10 s",
+        applies: |it| it.errors_since_heal >= 3 && it.logged != Some(FailureKind::HelperFailed),
         ruling: Ruling::Violation,
     },
     Rule {
+        condition: "a child process without sockets does that",
+        applies: |it| it.errors_since_heal >= 3,
+        ruling: Ruling::Warning,
+    },
+    Rule {
         condition: "a child process exits with an error",
-        applies: |it| it.logged == Some(FailureKind::ChildFailed),
+        applies: |it| {
+            matches!(it.logged, Some(FailureKind::ChildFailed | FailureKind::HelperFailed))
+        },
         ruling: Ruling::Note(Reason::SupervisorRestart),
     },
     Rule {

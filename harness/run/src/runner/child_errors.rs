@@ -31,7 +31,7 @@ impl ChildErrors {
         node: NodeId,
         child: &ChildExit,
     ) -> Option<LoggedPanic> {
-        let (model, Exit::Code(code)) = (history.model(), child.exit) else { return None };
+        let model = history.model();
         let warm_ns = model.phase_start(Phase::Main)?.time_ns + WARM_UP_MS * 1_000_000;
         let baseline_end_ns = model.first_fault().map_or(warm_ns, |at| at.time_ns.min(warm_ns));
         let process = (node, child.permanent_command?);
@@ -40,13 +40,21 @@ impl ChildErrors {
             return None;
         }
         let program = harness_config::terminal::screen::harmless(&child.program);
-        let line = format!("the child process {program} exited with code {code}");
+        let line = match child.exit {
+            Exit::Code(code) => format!("the child process {program} exited with code {code}"),
+            Exit::Signal(signal) => format!("the child process {program} died of signal {signal}"),
+            _ => return None,
+        };
         let is_ignored = self.ignored.iter().any(|pattern| pattern.is_match(line.as_bytes()));
         (!is_ignored).then(|| LoggedPanic {
             node: node.to_string(),
             time_ns: Some(time_ns),
             lines: vec![line],
-            kind: Some(FailureKind::ChildFailed),
+            kind: Some(if child.is_helper {
+                FailureKind::HelperFailed
+            } else {
+                FailureKind::ChildFailed
+            }),
         })
     }
 }

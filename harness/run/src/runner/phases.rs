@@ -265,14 +265,15 @@ impl<D: PhaseDriver> Run<'_, D> {
         // An open connection would hide a node that accepts no new ones, but closing them all would
         // cure one that lacks descriptors. The last client sends the repeated operations.
         let repeats_operations = self.case.workload.properties().data_model.is_some();
-        self.driver.replace_clients(if repeats_operations {
-            self.case.spec.clients - 1
-        } else {
-            0
-        });
+        let first_replaced = if repeats_operations { self.case.spec.clients - 1 } else { 0 };
+        self.driver.replace_clients(first_replaced);
         while !self.driver.is_stopped() {
             match prober.next(self.driver.now_ns(), self.scheduler()) {
                 Some(ProbeStep::Operate) => self.driver.operate().await,
+                Some(ProbeStep::Reconnect) => {
+                    self.driver.replace_clients(first_replaced);
+                    self.driver.operate().await;
+                }
                 Some(ProbeStep::ObserveWorkers) => {
                     self.driver.operate().await;
                     let activity = self.driver.take_worker_activity().await;

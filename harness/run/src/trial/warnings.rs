@@ -333,6 +333,10 @@ fn add_incidents(found: &mut Warnings, case: &TestCase, history: &checkers_core:
             (None, Ruling::Note(_)) if incident.is_child_exit => {
                 (Reason::SupervisorRestart, "error exits of permanent child processes")
             }
+            (None, Ruling::Warning) if incident.is_child_exit => (
+                Reason::UncaughtException,
+                "repeated error exits of a child process without sockets, which ignore-panic can accept",
+            ),
             (None, Ruling::Warning) => (
                 Reason::UncaughtException,
                 "uncaught exceptions or aborts, which ignore-panic can accept",

@@ -269,6 +269,7 @@ mod tests {
                     program,
                     exit,
                     unix_us: 0,
+                    is_helper: false,
                     permanent_command: None,
                 });
             }
@@ -306,6 +307,7 @@ mod tests {
                     program,
                     exit: Exit::Code(1),
                     unix_us,
+                    is_helper: false,
                     permanent_command: None,
                 });
             }

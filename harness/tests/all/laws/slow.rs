@@ -77,6 +77,8 @@ fn bugs_that_leave_no_evidence_by_chance_do_not_pass() {
             "majority valid",
         ),
         (REGISTERS, "handled", "audit restart", 0, "0 crashes"),
+        (REGISTERS, "flaps", "wait 2s; kill n3 for 100ms; wait 25s", 1, "should serve `read`"),
+        (REGISTERS, "drops", "wait 2s; kill n3 for 100ms; wait 2s", 1, "should serve `read`"),
         (REGISTERS, "thread", "audit restart", 1, "ZeroDivisionError"),
         (REGISTERS, "timer", "audit restart; audit quiet", 1, "acknowledged writes are missing"),
         (REGISTERS, "zombie", "kill n3 for 100ms; wait 2s", 1, "n3 answered no read"),
@@ -94,7 +96,7 @@ fn bugs_that_leave_no_evidence_by_chance_do_not_pass() {
             1,
             "3 of the nodes should serve `write`",
         ),
-        (REGISTERS, "odd-keys", "kill n3 for 100ms; wait 8s", 1, "only 2 did"),
+        (REGISTERS, "odd-keys", "kill n3 for 100ms; wait 8s", 1, "but 2 did"),
         (REGISTERS, "none", "pause n1; audit quorum", 1, "only lacked n1"),
         (SERVICE, "none", "kill n3 for 100ms; wait 2s", 0, "recovery valid"),
         (SERVICE, "zombie", "kill n3 for 100ms; wait 2s", 1, "n3 did not serve"),
@@ -318,6 +320,25 @@ fn a_wrapping_shell_changes_no_verdict() {
             edit(&store, "start = '", "start = 'sh start.sh ");
             expect(&store, "wait 1s; remove-member n3; wait 1s; heal; wait 2s", result);
         }
+    }
+}
+
+#[test]
+fn a_server_is_known_by_its_port_and_a_helper_by_its_lack_of_sockets() {
+    // From its second start on, this server is killed after two seconds.
+    const KILLED: &str = "import os, runpy, sys, threading\ndel sys.argv[:2]\n\
+        marker = sys.argv[2] + '/started'\n\
+        if os.path.exists(marker): threading.Timer(2, os.kill, [os.getpid(), 9]).start()\n\
+        open(marker, 'w').close()\nrunpy.run_path(sys.argv[0], run_name='__main__')";
+    const LOOP: &str = "while :; do python3 -S killed.py $(date +%N) \"$@\"; done";
+    const HELPER: &str = "while :; do timeout 6 sleep 9; done &\npython3 -S \"$@\"";
+    for (script, result) in [(LOOP, (1, "died of signal 9")), (HELPER, (0, "without sockets"))] {
+        let Some(store) = describe_role(REGISTERS) else { return };
+        fs::write(store.path().join("killed.py"), KILLED).unwrap();
+        fs::write(store.path().join("start.sh"), script).unwrap();
+        edit(&store, "python3 -S latent.py", "sh start.sh latent.py");
+        let said = run(&store, "run --scenario 'wait 2s; kill db-3 for 100ms; wait 3s; end'");
+        assert!(said.0 == result.0 && said.1.contains(result.1), "{script}: {said:?}");
     }
 }
 

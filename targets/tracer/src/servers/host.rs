@@ -126,7 +126,8 @@ impl ServerWorld {
                 let exit = decode_wait_status(status);
                 let permanent_command = permanent.add_exit(command, exit);
                 let unix_us = ProgramOutput::unix_us(self.now_ns);
-                let exit = ChildExit { program, exit, unix_us, permanent_command };
+                let exit =
+                    ChildExit { program, exit, unix_us, permanent_command, is_helper: false };
                 self.output.child_exits.add(NodeId(at as u8), exit);
             }
         }

@@ -5,9 +5,10 @@ use super::{ProbeStep, Progress};
 use crate::runner::scheduler::{Scheduler, Sweep};
 use checkers::recovery::{Availability, Baseline, Capability, Expectation, Window};
 use checkers_core::history::model::adapter::errors::ErrorKind;
+use checkers_core::history::notes::Phase;
 use checkers_core::history::{Datum, History, Op, Outcome};
 use harness_case::TestCase;
-use std::collections::{BTreeSet, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 use targets::external::is_missing_key;
 use targets_core::links::NodeId;
@@ -33,6 +34,11 @@ const INTERVAL_NS_MAX: u64 = 4_000_000_000;
 /// A compare-and-set takes three requests, and the writes have tested the other keys.
 const PREPARED_KEYS_MAX: usize = 2;
 
+/// The first windows of a node last for this share of the main phase, up to a limit. A burst of
+/// requests would miss a node that fails periodically.
+const MAIN_PHASES_PER_SPAN: u64 = 20;
+const SPAN_NS_MAX: u64 = 2_000_000_000;
+
 /// One capability, and the operations that test it in turn. Without any, the workload resumes.
 struct Subject {
     availability: Availability,
@@ -44,6 +50,12 @@ struct Subject {
     interval_ns: u64,
     /// What a node is compared with.
     baseline: Option<Baseline>,
+    /// By node: its failed windows in which some attempts succeeded.
+    partial_failures: BTreeMap<usize, u32>,
+    /// The time over which a window is spread.
+    span_ns: u64,
+    /// Whether each attempt opens a connection, since one lucky connection would serve them all.
+    reconnects: bool,
 }
 
 pub(super) struct FunctionProbes {
@@ -60,6 +72,7 @@ pub(super) struct FunctionProbes {
     has_preparation_failed: bool,
     missed_since_ns: Option<u64>,
     patience_ns: u64,
+    op_timeout_ns: u64,
     pub(super) unconfirmed: Vec<Availability>,
     pub(super) uncompared: BTreeSet<String>,
 }
@@ -91,6 +104,9 @@ impl FunctionProbes {
                 accepts_refusals,
                 examples,
                 baseline: None,
+                partial_failures: BTreeMap::new(),
+                span_ns: 0,
+                reconnects: false,
             };
             let example = operation(&served.example);
             let length =
@@ -118,6 +134,17 @@ impl FunctionProbes {
                 ));
             }
         }
+        // What concerns a whole node is tested with its first function only.
+        if let Some(first) = subjects.iter_mut().find(|it| it.baseline.is_some())
+            && let Some(file) = case.system.configuration.map(|it| &it.description)
+        {
+            let start_ns = |phase| history.model().phase_start(phase).map_or(0, |at| at.time_ns);
+            let main_ns = start_ns(Phase::Heal).saturating_sub(start_ns(Phase::Main));
+            first.span_ns = SPAN_NS_MAX.min(main_ns / MAIN_PHASES_PER_SPAN);
+            // The baseline does not show how long a client program takes to start.
+            first.reconnects = !first.examples.is_empty()
+                && file.driver().is_ok_and(|driver| !driver.starts_processes());
+        }
         let nodes = crate::verdict::recovery::final_servers(case, history);
         Self {
             subjects,
@@ -132,6 +159,7 @@ impl FunctionProbes {
             missed_since_ns: None,
             unconfirmed: Vec::new(),
             uncompared,
+            op_timeout_ns: case.spec.op_timeout.as_nanos() as u64,
             patience_ns: 1_000_000_000
                 * MISSES_MAX.checked_div(case.rate_per_s().into()).unwrap_or(0).max(1),
         }
@@ -145,6 +173,11 @@ impl FunctionProbes {
     ) -> Progress {
         let is_exhausted = finished.as_ref().is_some_and(|sweep| sweep.outcomes.is_empty());
         let has_failed = finished.is_some_and(|sweep| {
+            // A login that is slow on a busy machine is not a node that drops connections.
+            if let Some(subject) = self.subjects.front_mut() {
+                subject.reconnects &=
+                    now_ns.saturating_sub(sweep.start_ns) < self.op_timeout_ns / 2;
+            }
             if self.attempt.is_empty() {
                 return self.observe(&sweep);
             }
@@ -185,7 +218,8 @@ impl FunctionProbes {
             while availability.serving.contains(&self.nodes[self.node].1) {
                 self.node = (self.node + 1) % self.nodes.len();
             }
-            if self.attempt.is_empty() && !is_generated {
+            let begins_attempt = self.attempt.is_empty();
+            if begins_attempt && !is_generated {
                 let example = &examples[rounds as usize % examples.len()];
                 self.attempt.extend(self.repeater.repeat(example, *is_read).into_iter().flatten());
             }
@@ -193,14 +227,19 @@ impl FunctionProbes {
             let pause_ns = PAUSE_NS
                 * (rounds + 1).saturating_sub(rounds_min).min(10)
                 * u64::from(has_ended_round);
+            // Repeated windows last twice as long, however many attempts they have.
+            let span_ns = subject.span_ns * (1 + u64::from(availability.failures > 0));
+            let spacing_ns =
+                self.window.filter(|_| begins_attempt).map_or(0, |it| span_ns / it.attempts());
             scheduler.sweep = Some(Sweep {
                 probe: self.attempt.pop_front(),
                 function: Some(function.clone()),
-                start_ns: now_ns + pause_ns,
+                start_ns: now_ns + pause_ns + spacing_ns,
                 nodes: vec![self.nodes[self.node].0],
                 ..Sweep::default()
             });
-            return Ok(Some(ProbeStep::Operate));
+            let reconnects = subject.reconnects && begins_attempt;
+            return Ok(Some(if reconnects { ProbeStep::Reconnect } else { ProbeStep::Operate }));
         }
         Ok(None)
     }
@@ -243,11 +282,14 @@ impl FunctionProbes {
         };
         let node = &self.nodes[self.node].1;
         if let Some(baseline) = subject.baseline {
-            let is_repeated = subject.availability.errors.contains_key(node);
-            let window = self.window.get_or_insert_with(|| baseline.window(is_repeated));
+            let partial_failures = subject.partial_failures.entry(self.node).or_default();
+            let doubts =
+                u32::from(subject.availability.errors.contains_key(node)) + *partial_failures;
+            let window = self.window.get_or_insert_with(|| baseline.window(doubts));
             if window.add_attempt(error.is_none()).is_none() {
                 return false;
             }
+            *partial_failures += u32::from(window.has_successes());
             // The attempt that decides a window has its result.
             error = error.map(|error| window.describe_failure(&error));
             self.window = None;

@@ -25,7 +25,9 @@ use workers::WorkerProbe;
 pub(super) enum ProbeStep {
     /// Run the scheduler until it is done.
     Operate,
-    /// The same, and then pass the activity of the workers to [`WorkerProbe::observe`].
+    /// The same on a new connection.
+    Reconnect,
+    /// Run it, and then pass the activity of the workers to [`WorkerProbe::observe`].
     ObserveWorkers,
     RestartWorkers,
 }

@@ -284,7 +284,7 @@ mod tests {
                 ReportReader::read(lines.iter().map(|it| ((), it.as_bytes())))
             };
             assert_eq!(kinds(&log), [kind], "{log}");
-            for prefix in ["kv.1 | ", "10:00:0? [web] "] {
+            for prefix in ["10:00:0? WARNING: ", "kv.1 | ", "10:00:0? [web] "] {
                 assert_eq!(read(prefix), read(""), "{prefix}{log}");
             }
         }

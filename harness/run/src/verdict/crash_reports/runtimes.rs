@@ -86,9 +86,9 @@ pub(super) fn start_behind_prefix(line: &str) -> Option<usize> {
                      ==\\d+==|\\tat |    at ";
         Regex::new(&format!("(?-u){words}")).expect("it is valid")
     });
-    let at = FIRST_WORDS.find(line.as_bytes())?.start();
-    let (prefix, rest) = line.split_at(at);
-    (!prefix.trim().is_empty() && start(rest).is_some()).then_some(at)
+    // A logger's prefix may have one of these words too, such as its level.
+    let mut candidates = FIRST_WORDS.find_iter(line.as_bytes()).map(|found| found.start());
+    candidates.find(|at| start(&line[*at..]).is_some()).filter(|at| !line[..*at].trim().is_empty())
 }
 
 /// The groups of a pattern, joined by colons, if it matches.

@@ -58,6 +58,12 @@ impl Sql {
         self.replacements.schema(self.dialect.quote)
     }
 
+    /// A query that fails if the user's tables are missing.
+    pub(super) fn probe_of_own_tables(&self) -> String {
+        let read = || self.text(Statement::Read { key: 0 });
+        self.replacement(Statement::ReadBalances).unwrap_or_else(read)
+    }
+
     pub(in super::super) fn own_begin(&self) -> Option<String> {
         self.replacements.get("begin", &[], self.dialect.quote)
     }

@@ -91,13 +91,18 @@ impl Variety {
         self.sql.replacement(Statement::Delete { key }).unwrap_or_else(|| self.row(key).delete())
     }
 
-    /// Runs the user's `create` statements, if there are any, until one session has run them all.
+    /// Runs the user's `create` statements, if there are any and a table is missing. The
+    /// sessions of a run take turns, so that none reads a table that is still being filled.
     pub(in super::super) async fn create_own_tables<S: Statements>(
         &self,
         session: &mut S,
     ) -> Result<bool, S::Error> {
         let Some(statements) = self.sql.own_schema() else { return Ok(false) };
         let create = async {
+            match session.execute(&self.sql.probe_of_own_tables()).await {
+                Err(error) if S::kind_of(&error) == ErrorKind::MissingTable => {}
+                found => return found.map(|_| true),
+            }
             for statement in statements {
                 match session.execute(&statement).await {
                     Err(error) if S::kind_of(&error) != ErrorKind::AlreadyExists => {

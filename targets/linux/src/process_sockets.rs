@@ -1,0 +1,61 @@
+//! The sockets of a process, from `/proc`. They tell a server from a helper beside it.
+
+use crate::process_stat::ProcessStat;
+use std::collections::BTreeSet;
+use std::fs;
+
+/// The state of a listening socket in `/proc/net/tcp`.
+const LISTENING: &str = "0A";
+
+/// The inodes of the sockets that a process holds and has not inherited from its parent.
+#[derive(Debug)]
+pub(crate) struct OwnSockets {
+    process: i32,
+    inodes: BTreeSet<u64>,
+}
+
+impl OwnSockets {
+    /// Nothing if it has none, or may not be inspected.
+    pub(crate) fn of(process: i32) -> Option<Self> {
+        let held = Some(socket_inodes(process)).filter(|inodes| !inodes.is_empty())?;
+        let inodes = &held - &socket_inodes(ProcessStat::of(process)?.parent);
+        (!inodes.is_empty()).then_some(Self { process, inodes })
+    }
+
+    /// The lowest TCP port on which one of them listens.
+    pub(crate) fn listening_port(&self) -> Option<u16> {
+        let read = |table| fs::read_to_string(format!("/proc/{}/net/{table}", self.process));
+        let tables = Vec::from_iter(["tcp", "tcp6"].into_iter().flat_map(read));
+        let listeners = tables.iter().flat_map(|table| table.lines().filter_map(parse_listener));
+        listeners.filter(|(_, inode)| self.inodes.contains(inode)).map(|(port, _)| port).min()
+    }
+}
+
+fn socket_inodes(process: i32) -> BTreeSet<u64> {
+    let descriptors = fs::read_dir(format!("/proc/{process}/fd")).into_iter().flatten().flatten();
+    let inode = |descriptor: fs::DirEntry| {
+        let target = fs::read_link(descriptor.path()).ok()?;
+        target.to_str()?.strip_prefix("socket:[")?.strip_suffix(']')?.parse().ok()
+    };
+    descriptors.filter_map(inode).collect()
+}
+
+/// The port and the inode in a line of the kernel's table.
+fn parse_listener(line: &str) -> Option<(u16, u64)> {
+    let mut fields = line.split_ascii_whitespace();
+    let address = fields.nth(1)?;
+    fields.nth(1).filter(|state| *state == LISTENING)?;
+    let port = u16::from_str_radix(address.rsplit(':').next()?, 16).ok()?;
+    Some((port, fields.nth(5)?.parse().ok()?))
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn only_a_listening_socket_has_a_port() {
+        let line =
+            "0: 0100007F:1F90 00000000:0000 0A 00000000:00000000 00:00000000 00000000 0 0 77 1";
+        assert_eq!(super::parse_listener(line), Some((8080, 77)));
+        assert_eq!(super::parse_listener(&line.replace(" 0A ", " 01 ")), None);
+    }
+}
