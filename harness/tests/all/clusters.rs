@@ -190,7 +190,8 @@ fn a_failing_set_up_step_shows_its_output() {
     }
     let directory = tempfile::tempdir().unwrap();
     let file = "[system]\nname = 'x'\n[roles.db]\nstart = 'python3 -m http.server 8000'\nready = 8000\n\
-                [cluster]\nsetup = { run = ['sh', '-c', 'echo no room on {name}; exit 3'], retry = false }\n\
+                [cluster]\nsetup = { run = ['sh', '-c', 'echo no room on {name}; exit 3'], \
+                retry = false }\n\
                 [client]\netcd = 'http://{ip}:8000'\n";
     fs::write(directory.path().join("tribunal.toml"), file).unwrap();
     let (code, text) = tribunal(directory.path(), &["run"]);

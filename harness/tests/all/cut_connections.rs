@@ -1,7 +1,8 @@
 //! No built-in client records an applied write as `fail`, wherever its connection is cut.
 //!
 //! Each test starts a real server with `tribunal exec`, whose command is that same test. There, in
-//! the clients' network, it sends every operation through a proxy that cuts after 0, 1, 2, ... bytes.
+//! the clients' network, it sends every operation through a proxy that cuts the connection after
+//! 0, 1, 2 and more bytes.
 
 #![allow(clippy::unwrap_used, reason = "helpers of tests may panic as tests do")]
 
@@ -57,8 +58,8 @@ fn operation(interface: Interface, (f, argument): Call, key: i64) -> Op {
     Op { f, key: has_key.then_some(key), value }
 }
 
-/// Forwards so many bytes in both directions together. Then it stops listening, and returns when the
-/// server has dealt with what it got.
+/// Forwards so many bytes in both directions together. Then it stops listening, and returns when
+/// the server has dealt with what it got.
 async fn forward(listener: TcpListener, server: SocketAddr, mut bytes_left: usize) {
     let (mut request, mut response) = ([0; 4096], [0; 4096]);
     loop {

@@ -3,7 +3,7 @@
 #![allow(clippy::unwrap_used, reason = "helpers of tests may panic as tests do")]
 
 use crate::real_servers::require_postgres;
-use crate::support::{tribunal, words};
+use crate::support::{tribunal, tribunal_with_variables, words};
 use std::fs;
 use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
@@ -40,7 +40,9 @@ fn every_other_template_passes_a_dry_run() {
     for flags in of_clients.into_iter().chain(others) {
         let directory = tempfile::tempdir().unwrap();
         for command in [format!("init {flags}"), "run --dry-run".to_owned()] {
-            let (code, text) = tribunal(directory.path(), &words(&command));
+            let variables = [("MYSQL_PWD", "made-up")];
+            let (code, text) =
+                tribunal_with_variables(directory.path(), &words(&command), &variables);
             assert_eq!(code, 0, "{flags}: {text}");
         }
     }

@@ -37,7 +37,7 @@ impl ChildExit {
     }
 }
 
-/// A hash of the command line with which a child has executed a program, or the port that it serves.
+/// A hash of the command line with which a child has executed a program, or the port it serves.
 pub type CommandHash = u64;
 
 /// Tells a node's permanent children, such as a server under a loop in its start script, from

@@ -184,6 +184,9 @@ impl Cluster {
         let (mut orders, mut busy) = (BufReader::new(stdin).lines(), FuturesUnordered::new());
         let mut functions = BTreeMap::<String, &'static str>::new();
         let mut is_first_start = true;
+        // The first clients were created before the steps that save their credentials.
+        let client = &self.system.config().description.client;
+        let mut lacks_saved_values = !client.values_needed_from_steps().is_empty();
         loop {
             let line = tokio::select! {
                 biased;
@@ -196,6 +199,9 @@ impl Cluster {
             let Some(line) = line else { return Ok(()) };
             match serde_json::from_str(&line)? {
                 Order::Invoke { client: number, node, f, key, value } => {
+                    if std::mem::take(&mut lacks_saved_values) {
+                        idle = new_clients()?;
+                    }
                     let f = *functions.entry(f).or_insert_with_key(|name| name.clone().leak());
                     let mut client = idle[number as usize].take().ok_or("a client is busy")?;
                     busy.push(async move {

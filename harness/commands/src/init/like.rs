@@ -1,6 +1,6 @@
 //! `tribunal init --like NAME`: the files with which the field suite tests a server. Pure.
 //!
-//! They are the safe configurations of `suites/field/systems.toml`, derived as `scripts/field` does.
+//! They are the safe configurations of `suites/field/systems.toml`, changed as in `scripts/field`.
 
 use harness_config::exit::Failure;
 use harness_config::terminal::suggest;

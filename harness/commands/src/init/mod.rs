@@ -12,8 +12,8 @@ use harness_config::terminal::screen::{listing, say};
 use harness_config::terminal::shell;
 use std::io::{self, BufRead, IsTerminal, Write};
 use std::os::unix::fs::OpenOptionsExt;
-use std::path::Path;
-use targets::external::SystemFile;
+use std::path::{Path, PathBuf};
+use targets::external::{SystemConfig, SystemFile};
 
 /// Asks for what no flag says, and writes the file. An old one is never replaced.
 pub(super) fn init(args: &InitArgs, flags: &InitFlags) -> Result<Ending, Failure> {
@@ -49,8 +49,9 @@ pub(super) fn init(args: &InitArgs, flags: &InitFlags) -> Result<Ending, Failure
         None => database_file(args, flags)?,
     };
     let read = toml::from_str::<SystemFile>(&text).map_err(|error| error.to_string());
-    let checked =
-        read.and_then(|description| description.check().map_err(|error| error.to_string()));
+    let checked = read
+        .map(|description| SystemConfig::new(PathBuf::new(), description))
+        .and_then(|config| config.description.check().map_err(|error| error.to_string()));
     checked.map_err(|error| Failure::Usage(format!("nothing was written: {error}")))?;
     if let Some((path, _)) = helpers.iter().find(|(path, _)| path.exists()) {
         let path = path.display();

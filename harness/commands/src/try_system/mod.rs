@@ -63,19 +63,17 @@ pub(super) fn try_system(
     }
     tried.spec.launch(&tried.run, |site| {
         let _activity = Activity::begin(tried.spec.spec.progress, "waiting for the nodes");
-        match talk(&tried, site) {
-            Err(Failure::SetUp(why)) if tried.run.file("nodes").exists() => {
-                harness_run::trial::keep_only_logs(&tried.spec, &tried.run);
-                Err(Failure::SetUp(format!(
-                    "{why}\nthe logs are in {}",
-                    tried.run.path().display()
-                )))
-            }
-            ending => {
-                tried.run.remove_if_unused();
-                ending
-            }
+        let mut ending = talk(&tried, site);
+        if let Err(Failure::SetUp(why)) = &mut ending
+            && tried.run.file("nodes").exists()
+        {
+            *why += &match harness_run::trial::keep_logs(&tried.spec, &tried.run) {
+                Ok(directory) => format!("\nthe logs are in {}", directory.display()),
+                Err(error) => format!("\nthe logs could not be kept: {error}"),
+            };
         }
+        tried.run.remove_if_unused();
+        ending
     })
 }
 

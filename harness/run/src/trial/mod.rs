@@ -163,10 +163,19 @@ struct Trial<'a> {
     warnings: Warnings,
 }
 
-/// Removes the data of a cluster that was only tried, and masks the secrets in its logs.
-pub fn keep_only_logs(case: &TestCase, run: &RunDir) {
+/// Masks the logs of a cluster that was only tried, and moves them to a directory of their own,
+/// since that of a run without a record is removed.
+pub fn keep_logs(case: &TestCase, run: &RunDir) -> std::io::Result<std::path::PathBuf> {
     crate::cluster::remove_data(case, run);
     drop(secret_guard::SecretGuard::new(case, run, false));
+    let kept = std::path::PathBuf::from(format!("{}-logs", run.path().display()));
+    std::fs::create_dir(&kept)?;
+    for name in ["nodes", "commands.log", "clients.log"] {
+        if run.file(name).exists() {
+            std::fs::rename(run.file(name), kept.join(name))?;
+        }
+    }
+    Ok(kept)
 }
 
 impl Trial<'_> {

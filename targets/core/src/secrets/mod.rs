@@ -231,19 +231,26 @@ pub struct MaskingWriter<W: Write> {
     secrets: Option<Arc<Secrets>>,
     held: Vec<u8>,
     hidden: usize,
+    /// Steps save secrets after the logs of their nodes were opened.
+    follows_registry: bool,
 }
 
 impl<W: Write> MaskingWriter<W> {
     /// Masks the secrets of this process.
     pub fn new(inner: W) -> Self {
-        Self::with(inner, registered())
+        let mut writer = Self::with(inner, registered());
+        writer.follows_registry = true;
+        writer
     }
 
     fn with(inner: W, secrets: Option<Arc<Secrets>>) -> Self {
-        Self { inner, secrets, held: Vec::new(), hidden: 0 }
+        Self { inner, secrets, held: Vec::new(), hidden: 0, follows_registry: false }
     }
 
     fn pass_on(&mut self, bytes: &[u8], end: End) -> io::Result<()> {
+        if self.follows_registry {
+            self.secrets = registered();
+        }
         let Some(secrets) = &self.secrets else { return self.inner.write_all(bytes) };
         self.held.extend(bytes);
         let mut masked = Vec::with_capacity(self.held.len());

@@ -284,9 +284,15 @@ mod tests {
                 ReportReader::read(lines.iter().map(|it| ((), it.as_bytes())))
             };
             assert_eq!(kinds(&log), [kind], "{log}");
-            for prefix in ["10:00:0? WARNING: ", "kv.1 | ", "10:00:0? [web] "] {
+            for prefix in ["kv.1 | ", "10:00:0? [web] "] {
                 assert_eq!(read(prefix), read(""), "{prefix}{log}");
             }
+            let behind_level = read("10:00:0? WARNING: ");
+            assert_eq!(
+                Vec::from_iter(behind_level.iter().flat_map(|it| it.1.kind)),
+                [kind],
+                "{log}"
+            );
         }
     }
 
