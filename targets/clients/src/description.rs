@@ -338,20 +338,22 @@ impl Request {
     /// # Errors
     /// It has another form.
     pub fn parts(&self) -> Result<(&str, &str), String> {
-        let parts = self.send.split_once(' ').map(|(method, path)| (method, path.trim()));
-        parts
-            .filter(|(method, path)| {
-                !method.is_empty()
-                    && method.chars().all(|c| c.is_ascii_uppercase())
-                    && path.starts_with('/')
-            })
-            .ok_or_else(|| {
-                format!(
-                    "send = {:?}: expected a method and a path, such as GET /kv/{{key}}",
-                    self.send
-                )
-            })
+        split_request_line(&self.send)
     }
+}
+
+/// The method and the path of a `send`.
+pub(crate) fn split_request_line(send: &str) -> Result<(&str, &str), String> {
+    let parts = send.split_once(' ').map(|(method, path)| (method, path.trim()));
+    parts
+        .filter(|(method, path)| {
+            !method.is_empty()
+                && method.chars().all(|c| c.is_ascii_uppercase())
+                && path.starts_with('/')
+        })
+        .ok_or_else(|| {
+            format!("send = {send:?}: expected a method and a path, such as GET /kv/{{key}}")
+        })
 }
 
 /// An answer to be recognised, and the result that it gives.

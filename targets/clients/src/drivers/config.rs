@@ -181,8 +181,12 @@ impl ClientConfig {
     /// The names of `{saved:NAME}` that steps have to save for it.
     #[doc(hidden)]
     pub fn values_needed_from_steps(&self) -> Vec<String> {
-        let text = serde_json::json!(self.values).to_string();
-        let of_keys = targets_core::saved_values::names_in(&text).map(str::to_owned);
+        let of_keys = self.values.iter().flat_map(|(key, value)| match &**key {
+            "login" => super::http::unsaved_names_of_login(value),
+            _ => Vec::from_iter(
+                targets_core::saved_values::names_in(&value.to_string()).map(str::to_owned),
+            ),
+        });
         of_keys.chain(self.requests.values().flat_map(Operation::unsaved_names)).collect()
     }
 

@@ -9,6 +9,7 @@ use serde::de::{MapAccess, SeqAccess, Visitor};
 use serde::{Deserialize, Deserializer, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
+use std::marker::PhantomData;
 use targets_core::saved_values;
 
 /// What the placeholders of a request stand for.
@@ -57,6 +58,15 @@ pub(super) enum Source {
     ByResponse(BTreeMap<String, String>),
 }
 
+impl Source {
+    pub(super) fn check(&self) -> Result<(), ConfigError> {
+        match self {
+            Self::Text(text) => check_placeholders(text, RESULT_PLACEHOLDERS),
+            Self::ByResponse(texts) => check_results(&Meanings::Results(texts.clone())),
+        }
+    }
+}
+
 /// `flatten` would accept unknown keys.
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case")]
@@ -82,18 +92,20 @@ struct Table {
 }
 
 /// Unlike an untagged enum, it keeps the error of a table.
-fn one_or_several<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Vec<Operation>, D::Error> {
-    struct Requests;
+pub(super) fn one_or_several<'de, D: Deserializer<'de>, T: Deserialize<'de>>(
+    deserializer: D,
+) -> Result<Vec<T>, D::Error> {
+    struct Requests<T>(PhantomData<T>);
 
-    impl<'de> Visitor<'de> for Requests {
-        type Value = Vec<Operation>;
+    impl<'de, T: Deserialize<'de>> Visitor<'de> for Requests<T> {
+        type Value = Vec<T>;
 
         fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
             f.write_str("a table with `send`, or a list of them")
         }
 
         fn visit_map<A: MapAccess<'de>>(self, map: A) -> Result<Self::Value, A::Error> {
-            Ok(vec![Operation::deserialize(MapAccessDeserializer::new(map))?])
+            Ok(vec![T::deserialize(MapAccessDeserializer::new(map))?])
         }
 
         fn visit_seq<A: SeqAccess<'de>>(self, list: A) -> Result<Self::Value, A::Error> {
@@ -101,7 +113,7 @@ fn one_or_several<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Vec<Oper
         }
     }
 
-    deserializer.deserialize_any(Requests)
+    deserializer.deserialize_any(Requests(PhantomData))
 }
 
 impl From<Table> for Operation {
@@ -205,12 +217,7 @@ impl Operation {
                 .map_err(|_| format!("{name:?} is not a valid header name"))?;
             check_placeholders(value, REQUEST_PLACEHOLDERS)?;
         }
-        for source in self.version.iter().chain(self.saves.values()) {
-            match source {
-                Source::Text(text) => check_placeholders(text, RESULT_PLACEHOLDERS)?,
-                Source::ByResponse(texts) => check_results(&Meanings::Results(texts.clone()))?,
-            }
-        }
+        self.version.iter().chain(self.saves.values()).try_for_each(Source::check)?;
         self.again.iter().chain(&self.done).try_for_each(check_results)?;
         self.request.check()
     }

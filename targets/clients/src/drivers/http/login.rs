@@ -1,20 +1,22 @@
-//! A login request, and what responses say about credentials. It does no I/O.
+//! The requests of a login, and what responses say about credentials. It does no I/O.
 
 use super::super::address::NodeUrl;
-use super::super::request::Operation;
+use super::super::request::{Operation, Source, one_or_several};
 use super::super::{ClientConfig, ConfigError, Key, login_refused};
 use super::exchange::{Failed, Response};
 use super::headers::{self, Templates};
+use super::sequence::{Saved, saved_value, values_to_save};
 use super::{Message, is_etcd};
 use crate::answer::found;
-use crate::description::{Meanings, Request};
+use crate::description::{Meanings, split_request_line};
 use crate::exact_json;
 use crate::seat::Seat;
 use crate::template::{self, escape_for_json, escape_for_url};
-use bytes::Bytes;
-use hyper::header::{CONTENT_TYPE, HeaderMap, HeaderName, HeaderValue, SET_COOKIE};
+use checkers_core::history::{Datum, Op};
+use hyper::header::{CONTENT_TYPE, COOKIE, HeaderMap, HeaderName, HeaderValue, SET_COOKIE};
 use serde::Deserialize;
 use serde_json::{Value, json};
+use std::collections::BTreeMap;
 use std::fmt;
 use std::net::SocketAddr;
 use targets_core::secrets::{mask_quoted, register_token};
@@ -25,7 +27,7 @@ const UNAUTHORIZED: u16 = 401;
 const FORBIDDEN: u16 = 403;
 /// With other statuses a server says that it cannot log anybody in at present.
 const LOGIN_REFUSALS: [u16; 4] = [400, UNAUTHORIZED, FORBIDDEN, 422];
-const SESSION_PLACEHOLDERS: &[&str] = &["body:/POINTER", "header:NAME", "cookies"];
+const SESSION_PLACEHOLDERS: &[&str] = &["body:/POINTER", "header:NAME", "cookies", "saved:NAME"];
 const REASON_CHARS_MAX: usize = 200;
 
 // etcd's API identifies errors by their text (`api/v3rpc/rpctypes`), since codes are shared.
@@ -43,8 +45,25 @@ struct Settings {
     body: String,
     #[serde(default)]
     headers: Templates,
+    #[serde(default)]
+    saves: BTreeMap<String, Source>,
+    #[serde(default, deserialize_with = "one_or_several")]
+    then: Vec<LoginRequest>,
     session: Templates,
     rejected: Option<Vec<u16>>,
+}
+
+/// One request of a login. Any success or redirect leads to the next.
+#[derive(Clone, Default, PartialEq, Deserialize)]
+#[serde(deny_unknown_fields)]
+struct LoginRequest {
+    send: String,
+    #[serde(default)]
+    body: String,
+    #[serde(default)]
+    headers: Templates,
+    #[serde(default)]
+    saves: BTreeMap<String, Source>,
 }
 
 /// Why a server did not execute a request.
@@ -70,13 +89,19 @@ impl Refusal {
 /// How to get the headers of a session.
 #[derive(Clone, PartialEq)]
 pub(super) struct Login {
-    method: String,
-    path: String,
-    headers: HeaderMap,
-    body: Bytes,
+    requests: Vec<LoginRequest>,
     session: Vec<(HeaderName, String)>,
     rejected: Vec<u16>,
     is_etcd: bool,
+}
+
+/// A login that is under way. Its caller sends each message, and passes the response back.
+pub(super) struct LoginAttempt<'a> {
+    login: &'a Login,
+    position: usize,
+    saved: Saved,
+    /// The `NAME=VALUE` pairs that its responses have set.
+    cookies: Vec<String>,
 }
 
 impl fmt::Debug for Login {
@@ -113,6 +138,60 @@ impl ClientConfig {
     }
 }
 
+/// The names of `{saved:NAME}` in `[client.login]` that none of its earlier requests saves.
+pub(in crate::drivers) fn unsaved_names(settings: &Value) -> Vec<String> {
+    let Ok(settings) = Settings::deserialize(settings) else { return Vec::new() };
+    let (requests, session, _) = settings.into_parts();
+    let (mut saved, mut unsaved) = (Vec::new(), Vec::new());
+    let parts = requests.iter().map(|it| (json!([it.send, it.body, it.headers]), Some(&it.saves)));
+    for (texts, saves) in parts.chain([(json!(session), None)]) {
+        let texts = texts.to_string();
+        let names = targets_core::saved_values::names_in(&texts);
+        unsaved.extend(names.filter(|name| !saved.contains(name)).map(str::to_owned));
+        saved.extend(saves.into_iter().flat_map(BTreeMap::keys).map(String::as_str));
+    }
+    unsaved
+}
+
+impl Settings {
+    fn into_parts(self) -> (Vec<LoginRequest>, Templates, Option<Vec<u16>>) {
+        let Self { send, body, headers, saves, mut then, session, rejected } = self;
+        then.insert(0, LoginRequest { send, body, headers, saves });
+        (then, session, rejected)
+    }
+}
+
+impl LoginRequest {
+    fn message(&self, saved: &Saved) -> Result<Message<'_>, ConfigError> {
+        let fill = |text: &str, escape: template::Escape| {
+            template::fill(text, headers::VARIABLES, &|name, argument| {
+                let own = saved.get(argument?).filter(|_| name == "saved").cloned();
+                Some(escape(&own.or_else(|| headers::environment(name, argument))?))
+            })
+        };
+        let (method, path) = split_request_line(&self.send)?;
+        let mut headers = HeaderMap::new();
+        for (name, value) in &self.headers {
+            let value = fill(value, str::to_owned)?.replace('{', "{{");
+            let (name, value) = headers::resolve_one(name, &value)?;
+            headers.insert(name, value);
+        }
+        if !self.body.is_empty() {
+            let is_json = serde_json::from_str::<Value>(&self.body).is_ok();
+            let default =
+                if is_json { "application/json" } else { "application/x-www-form-urlencoded" };
+            headers.entry(CONTENT_TYPE).or_insert(HeaderValue::from_static(default));
+        }
+        let escape = match headers.get(CONTENT_TYPE).and_then(|it| it.to_str().ok()) {
+            Some(media_type) if media_type.contains("json") => escape_for_json,
+            Some(media_type) if media_type.contains("urlencoded") => escape_for_url,
+            _ => str::to_owned,
+        };
+        let (path, body) = (fill(path, escape_for_url)?, fill(&self.body, escape)?.into());
+        Ok(Message { method, path, headers, body })
+    }
+}
+
 impl Login {
     /// The login of `[client.login]`.
     pub(super) fn declared(client: &ClientConfig) -> Result<Option<Self>, ConfigError> {
@@ -124,11 +203,15 @@ impl Login {
     pub(super) fn of_etcd(client: &ClientConfig, nodes: &[SocketAddr]) -> Option<Self> {
         let address = client.get::<String>("http").filter(|_| is_etcd(client))?;
         let url = NodeUrl::of(&address, &["http", "https"], Seat::new(0, nodes)).ok()?;
+        let body = json!({ "name": url.user()?, "password": url.password()? }).to_string();
+        let request = LoginRequest {
+            send: "POST /v3/auth/authenticate".to_owned(),
+            body: body.replace('{', "{{"),
+            headers: [(CONTENT_TYPE.to_string(), "application/json".to_owned())].into(),
+            ..LoginRequest::default()
+        };
         Some(Self {
-            method: "POST".to_owned(),
-            path: "/v3/auth/authenticate".to_owned(),
-            headers: HeaderMap::new(),
-            body: json!({ "name": url.user()?, "password": url.password()? }).to_string().into(),
+            requests: vec![request],
             session: vec![(hyper::header::AUTHORIZATION, "{body:/token}".to_owned())],
             rejected: vec![UNAUTHORIZED],
             is_etcd: true,
@@ -136,23 +219,11 @@ impl Login {
     }
 
     fn from_settings(settings: Settings, client: &ClientConfig) -> Result<Self, ConfigError> {
-        let Settings { send, body, headers, session, rejected } = settings;
-        let request =
-            Request { send, body: None, ok: Meanings::default(), fail: Meanings::default() };
-        let (method, path) = request.parts()?;
-        let headers = headers.iter().map(|(name, value)| headers::resolve_one(name, value));
-        let mut headers = headers.collect::<Result<HeaderMap, _>>()?;
-        if !body.is_empty() {
-            let is_json = serde_json::from_str::<Value>(&body).is_ok();
-            let default =
-                if is_json { "application/json" } else { "application/x-www-form-urlencoded" };
-            headers.entry(CONTENT_TYPE).or_insert(HeaderValue::from_static(default));
+        let (requests, session, rejected) = settings.into_parts();
+        for request in &requests {
+            request.message(&Saved::new())?;
+            request.saves.values().try_for_each(Source::check)?;
         }
-        let escape = match headers.get(CONTENT_TYPE).and_then(|it| it.to_str().ok()) {
-            Some(media_type) if media_type.contains("json") => escape_for_json,
-            Some(media_type) if media_type.contains("urlencoded") => escape_for_url,
-            _ => str::to_owned,
-        };
         if session.is_empty() {
             return Err(
                 "session needs a header, as in { Authorization = \"Bearer {body:/token}\" }".into(),
@@ -166,43 +237,75 @@ impl Login {
             .into());
         }
         Ok(Self {
-            method: method.to_owned(),
-            path: fill_variables(path, escape_for_url)?,
-            headers,
-            body: fill_variables(&body, escape)?.into(),
+            requests,
             session: session.into_iter().map(session_header).collect::<Result<_, _>>()?,
             rejected,
             is_etcd: false,
         })
     }
 
-    pub(super) fn message(&self) -> Message<'_> {
-        let Self { method, path, headers, body, .. } = self;
-        Message { method, path: path.clone(), headers: headers.clone(), body: body.clone() }
+    pub(super) fn begin(&self) -> LoginAttempt<'_> {
+        LoginAttempt { login: self, position: 0, saved: Saved::new(), cookies: Vec::new() }
     }
 
     /// Whether a response to another request says that its session is not valid.
     pub(super) fn is_rejected(&self, response: &Response) -> bool {
         self.rejected.contains(&response.status)
     }
+}
 
-    /// The headers of the session that the response to this login opens.
-    pub(super) fn open_session(&self, response: &Response) -> Result<HeaderMap, Failed> {
-        let text = String::from_utf8_lossy(&response.body);
+impl<'a> LoginAttempt<'a> {
+    /// The next request. Like a browser, it returns the cookies of the earlier ones.
+    pub(super) fn message(&self) -> Result<Message<'a>, Failed> {
+        let message = self.login.requests[self.position].message(&self.saved);
+        let mut message = message.map_err(|_| Failed::NotSent("cannot build the login request"))?;
+        if let Ok(cookies) = HeaderValue::try_from(self.cookies.join("; "))
+            && !cookies.is_empty()
+        {
+            message.headers.entry(COOKIE).or_insert(cookies);
+        }
+        Ok(message)
+    }
+
+    /// Returns the headers of the session if this was the response to the last request.
+    pub(super) fn receive(&mut self, response: &Response) -> Result<Option<HeaderMap>, Failed> {
         // A login form answers with a redirect and a cookie.
         if !(200..304).contains(&response.status) {
-            if self.is_etcd && text.contains(ETCD_NEEDS_NO_LOGIN) {
-                return Ok(HeaderMap::new());
+            let text = String::from_utf8_lossy(&response.body);
+            if self.login.is_etcd && text.contains(ETCD_NEEDS_NO_LOGIN) {
+                return Ok(Some(HeaderMap::new()));
             }
             return Err(Failed::NoLogin(match LOGIN_REFUSALS.contains(&response.status) {
                 true => login_refused(&reason(response)),
                 false => format!("the login failed with {}", reason(response)),
             }));
         }
+        self.keep_cookies(response);
+        let op = Op { f: "login", key: None, value: Datum::Nil };
+        let saves = &self.login.requests[self.position].saves;
+        let values = values_to_save(saves, &op, response, &self.saved)
+            .map_err(|name| lacks_value(response, name))?;
+        values.values().for_each(|value| register_token(value));
+        self.saved.extend(values);
+        self.position += 1;
+        (self.position == self.login.requests.len()).then(|| self.session(response)).transpose()
+    }
+
+    fn keep_cookies(&mut self, response: &Response) {
+        let all = response.headers.get_all(SET_COOKIE).iter();
+        for pair in all.filter_map(|it| it.to_str().ok()?.split(';').next()) {
+            self.cookies.retain(|earlier| earlier.split('=').next() != pair.split('=').next());
+            self.cookies.push(pair.to_owned());
+        }
+    }
+
+    fn session(&self, response: &Response) -> Result<HeaderMap, Failed> {
+        let text = String::from_utf8_lossy(&response.body);
         let json = exact_json::parse(&text).ok();
         let place = |name: &str, argument: Option<&str>| {
             let token = match name {
-                "cookies" => cookies(response),
+                "cookies" => self.cookies.join("; "),
+                "saved" => saved_value(&self.saved, argument?)?,
                 "header" => response.header(argument?)?,
                 _ => found(&text, json.as_ref(), argument.unwrap_or_default())?,
             };
@@ -211,18 +314,20 @@ impl Login {
         };
         let header = |(name, wanted): &(HeaderName, String)| {
             let value = template::fill(wanted, &[], &place).ok().and_then(|it| it.parse().ok());
-            // The body is not shown, because the token may be elsewhere in it.
-            let mut value: HeaderValue = value.ok_or_else(|| {
-                let status = response.status;
-                Failed::NoLogin(login_refused(&format!(
-                    "the login returned status {status}, but no value for `{wanted}`"
-                )))
-            })?;
+            let mut value: HeaderValue = value.ok_or_else(|| lacks_value(response, wanted))?;
             value.set_sensitive(true);
             Ok((name.clone(), value))
         };
-        self.session.iter().map(header).collect()
+        self.login.session.iter().map(header).collect()
     }
+}
+
+/// The body is not shown, because the token may be elsewhere in it.
+fn lacks_value(response: &Response, wanted: &str) -> Failed {
+    let status = response.status;
+    Failed::NoLogin(login_refused(&format!(
+        "the login returned status {status}, but no value for `{wanted}`"
+    )))
 }
 
 /// The status, and what the server said with it.
@@ -243,16 +348,4 @@ fn session_header((name, value): (String, String)) -> Result<(HeaderName, String
         |name: &str| SESSION_PLACEHOLDERS.iter().any(|it| it.split(':').next() == Some(name));
     template::fill(&value, SESSION_PLACEHOLDERS, &|name, _| is_known(name).then(String::new))?;
     Ok((name.parse().map_err(|_| format!("{name:?} is not a valid header name"))?, value))
-}
-
-/// The value of a `Cookie` header with every cookie that a response sets.
-fn cookies(response: &Response) -> String {
-    let all = response.headers.get_all(SET_COOKIE).iter();
-    Vec::from_iter(all.filter_map(|it| it.to_str().ok()?.split(';').next())).join("; ")
-}
-
-fn fill_variables(text: &str, escape: fn(&str) -> String) -> Result<String, ConfigError> {
-    let place =
-        |name: &str, argument: Option<&str>| Some(escape(&headers::environment(name, argument)?));
-    Ok(template::fill(text, headers::VARIABLES, &place)?)
 }

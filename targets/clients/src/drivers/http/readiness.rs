@@ -121,10 +121,13 @@ impl HttpProbe {
         let Some(login) = self.login.as_ref().filter(|login| login.is_rejected(&response)) else {
             return Some(response);
         };
-        let Ok(headers) =
-            login.open_session(&self.send(&login.message(), address, deadline).await?)
-        else {
-            return Some(response);
+        let mut attempt = login.begin();
+        let headers = loop {
+            match attempt.receive(&self.send(&attempt.message().ok()?, address, deadline).await?) {
+                Ok(Some(headers)) => break headers,
+                Ok(None) => {}
+                Err(_) => return Some(response),
+            }
         };
         login.share_session(&headers);
         self.send(&Message { headers, ..message }, address, deadline).await

@@ -74,25 +74,29 @@ impl Stage {
     fn ends_early(&self, heard: Heard<'_>) -> bool {
         self.done.weight(heard).is_some_and(|done| Some(done) >= self.table.weight(heard))
     }
+}
 
-    /// Fails with the name of a value that the response lacks.
-    fn values_to_save(&self, op: &Op, response: &Response, saved: &Saved) -> Result<Saved, &str> {
-        let text = String::from_utf8_lossy(&response.body);
-        let json = crate::exact_json::parse(&text).ok();
-        let find = |source: &Source| {
-            let wanted = match source {
-                Source::Text(wanted) => wanted.clone(),
-                Source::ByResponse(texts) => {
-                    let rules = Meanings::Results(texts.clone()).rules().ok()?;
-                    best_rule(&rules, response.heard())?.result.clone()?
-                }
-            };
-            extract(&wanted, op, (&text, json.as_ref()), &look_up(response, saved))
-                .filter(|value| value.len() <= saved_values::BYTES_MAX)
+/// Fails with the name of a value that the response lacks.
+pub(super) fn values_to_save<'a>(
+    saves: &'a BTreeMap<String, Source>,
+    op: &Op,
+    response: &Response,
+    saved: &Saved,
+) -> Result<Saved, &'a str> {
+    let text = String::from_utf8_lossy(&response.body);
+    let json = crate::exact_json::parse(&text).ok();
+    let find = |source: &Source| {
+        let wanted = match source {
+            Source::Text(wanted) => wanted.clone(),
+            Source::ByResponse(texts) => {
+                let rules = Meanings::Results(texts.clone()).rules().ok()?;
+                best_rule(&rules, response.heard())?.result.clone()?
+            }
         };
-        let saves = self.operation.saves.iter();
-        saves.map(|(name, source)| Ok((name.clone(), find(source).ok_or(&**name)?))).collect()
-    }
+        extract(&wanted, op, (&text, json.as_ref()), &look_up(response, saved))
+            .filter(|value| value.len() <= saved_values::BYTES_MAX)
+    };
+    saves.iter().map(|(name, source)| Ok((name.clone(), find(source).ok_or(&**name)?))).collect()
 }
 
 /// A value of an earlier request, or else of a step.
@@ -178,7 +182,8 @@ impl HttpClient {
             };
             if let ("read", Outcome::Ok(found), false) =
                 (op.f, &outcome, stage.operation.saves.is_empty())
-                && let Ok(values) = stage.values_to_save(op, &response, &progress.saved)
+                && let Ok(values) =
+                    values_to_save(&stage.operation.saves, op, &response, &progress.saved)
             {
                 plan.remember(op.key, found, &values);
             }
@@ -206,7 +211,8 @@ impl HttpClient {
             }
         }
         progress.note_effect_of(stage);
-        let mut values = stage.values_to_save(op, response, &progress.saved).map_err(|name| {
+        let saves = &stage.operation.saves;
+        let mut values = values_to_save(saves, op, response, &progress.saved).map_err(|name| {
             let (send, status) = (&stage.operation.request.send, response.status);
             let send = targets_core::secrets::mask(send);
             Outcome::Fail(format!("the response {status} to {send} has no {name}").into())
@@ -215,8 +221,11 @@ impl HttpClient {
             values.iter().for_each(|values| plan.remember(op.key, &found, values));
             // The server has to reject what belongs to an earlier value.
             if found != Datum::Int(*from) {
-                let stale =
-                    plan.recall(op.key, *from, &Vec::from_iter(stage.operation.saves.keys()));
+                let stale = plan.recall(op.key, *from, &Vec::from_iter(saves.keys()));
+                // What has not changed with the value is no version, unless the file calls it one.
+                let stale = stale.filter(|it| {
+                    saves.contains_key(VERSION) || values.as_ref().is_ok_and(|now| now != it)
+                });
                 values = stale.ok_or(Outcome::Fail("mismatch".into()));
             }
         }

@@ -145,20 +145,33 @@ impl HttpClient {
 
     async fn log_in(&mut self, login: &Login, node: usize) -> Result<HeaderMap, Failed> {
         let deadline = Instant::now() + self.options.op_timeout.max(LOGIN_TIMEOUT_MIN);
-        let message = login.message();
+        let mut attempt = login.begin();
+        loop {
+            let response = self.send_login_request(&attempt.message()?, (node, deadline)).await?;
+            if let Some(session) = attempt.receive(&response)? {
+                return Ok(session);
+            }
+        }
+    }
+
+    async fn send_login_request(
+        &mut self,
+        message: &Message<'_>,
+        (node, deadline): (usize, Instant),
+    ) -> Result<Response, Failed> {
         let mut target = Target { node, path: message.path.clone() };
         for _ in 0..=self.options.redirects_max {
-            let response =
-                match self.send_once(&message, &HeaderMap::new(), &target, deadline).await {
-                    // Whatever became of the login, the operation was not sent.
-                    Err(Failed::Open(why)) => {
-                        return Err(Failed::NoLogin(format!("the login failed: {why}")));
-                    }
-                    result => result?,
-                };
+            let response = match self.send_once(message, &HeaderMap::new(), &target, deadline).await
+            {
+                // Whatever became of the login, the operation was not sent.
+                Err(Failed::Open(why)) => {
+                    return Err(Failed::NoLogin(format!("the login failed: {why}")));
+                }
+                result => result?,
+            };
             match self.plan.redirect(&target, &response) {
                 Some(next) => target = next,
-                None => return login.open_session(&response),
+                None => return Ok(response),
             }
         }
         Err(Failed::NotSent("too many redirects"))

@@ -67,6 +67,15 @@ fn read_as(file: &SystemFile, server: SocketAddr) -> Outcome {
 }
 
 fn perform(file: &SystemFile, server: SocketAddr, op: &Op, op_timeout: Duration) -> Outcome {
+    perform_in_turn(file, server, &[op], op_timeout).remove(0)
+}
+
+fn perform_in_turn(
+    file: &SystemFile,
+    server: SocketAddr,
+    ops: &[&Op],
+    op_timeout: Duration,
+) -> Vec<Outcome> {
     let SystemFile { system, client } = file;
     let options = ClientOptions { op_timeout, connect_timeout: PATIENCE, redirects_max: 2 };
     let connection = Connection {
@@ -85,7 +94,8 @@ fn perform(file: &SystemFile, server: SocketAddr, op: &Op, op_timeout: Duration)
     };
     let mut clients = DRIVER.connect(&connection).expect("the file is valid");
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
-    runtime.expect("a runtime starts").block_on(clients[0].invoke(NodeId(0), op))
+    let runtime = runtime.expect("a runtime starts");
+    ops.iter().map(|op| runtime.block_on(clients[0].invoke(NodeId(0), op))).collect()
 }
 
 #[test]
@@ -167,6 +177,29 @@ fn a_login_is_repeated_only_when_its_session_is_rejected() {
         assert_eq!(read_as(&file_with_login("/form"), server), Outcome::Ok(Datum::Int(7)));
     }
     assert_eq!(LOGINS.load(Ordering::Relaxed), 2);
+}
+
+#[test]
+fn a_login_of_several_requests_passes_on_its_values_and_cookies() {
+    let server = serve(3, |head| match head.split(' ').nth(1) {
+        Some("/csrf") => response(200, "Set-Cookie: a=b\r\nSet-Cookie: id=0\r\n", r#"{"t":"x y"}"#),
+        Some("/in?t=x%20y") if head.contains("cookie: a=b; id=0") => {
+            response(303, "Set-Cookie: id=1\r\n", "")
+        }
+        _ if head.contains("cookie: a=b; id=1") && head.contains("x-csrf: x y") => {
+            response(200, "", "7")
+        }
+        _ => response(401, "", ""),
+    });
+    let mut file = file(&json!({}));
+    let login = json!({
+        "send": "GET /csrf", "saves": {"token": "{body:/t}"},
+        "then": {"send": "POST /in?t={saved:token}", "headers": {"User": "{saved:user}"}},
+        "session": {"Cookie": "{cookies}", "X-Csrf": "{saved:token}"},
+    });
+    file.client.set("login", login);
+    assert_eq!(file.client.values_needed_from_steps(), ["user"]);
+    assert_eq!(read_as(&file, server), Outcome::Ok(Datum::Int(7)));
 }
 
 #[test]

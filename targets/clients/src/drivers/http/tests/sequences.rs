@@ -135,6 +135,22 @@ fn a_compare_and_set_compares_what_its_first_request_reads() {
 }
 
 #[test]
+fn a_mismatch_ends_a_compare_and_set_that_has_no_version_to_send() {
+    let file = file(json!({"cas": {
+        "send": "GET /{key}", "read-only": true, "ok": {"200": "{body}"},
+        "then": {"send": "PUT /{key}/{to}", "ok": 204},
+    }}));
+    static VALUE: AtomicU32 = AtomicU32::new(5);
+    let server = serve(4, |head| match path(head) {
+        "/3" => response(200, "", &VALUE.fetch_add(1, Ordering::Relaxed).to_string()),
+        _ => response(204, "", ""),
+    });
+    let cas = Op { f: "cas", key: Some(3), value: Datum::Pair(5, 6) };
+    let outcomes = super::perform_in_turn(&file, server, &[&cas, &cas], PATIENCE);
+    assert_eq!(Vec::from_iter(outcomes.iter().map(word)), ["ok", "fail"]);
+}
+
+#[test]
 fn a_sequence_that_would_mislead_the_checker_is_refused() {
     for (client, expected) in [
         (json!({"write": {"send": "PUT /", "then": {"send": "GET /", "fail": 404}}}), "read-only"),
