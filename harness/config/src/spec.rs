@@ -82,7 +82,7 @@ settings! {
     /// Comma-separated faults or fault groups to inject, or "none"; "default,-power" excludes a
     /// group (tribunal list faults)
     #[arg(short, long, default_value = "mixed", value_delimiter = ',')]
-    #[arg(help_heading = "Faults", visible_alias = "nemesis", allow_hyphen_values = true)]
+    #[arg(help_heading = "Faults", alias = "nemesis", allow_hyphen_values = true)]
     faults: Vec<String>,
     /// Inject scripted faults instead of random ones: steps such as "isolate the leader; wait for a
     /// new leader; heal", or a file that contains them
@@ -110,13 +110,13 @@ settings! {
     seed: Option<u64>,
     /// Duration of the workload and fault injection, such as 60s or 5m
     #[arg(long, default_value = "30s", value_parser = duration, value_name = "DURATION")]
-    #[arg(help_heading = "Workload", visible_alias = "time-limit")]
+    #[arg(help_heading = "Workload", alias = "time-limit")]
     time: Duration,
     /// Number of nodes, or the names of the --compose services [default: as in the system file; 5
     /// for a bundled system]
     #[arg(hide_default_value = true)]
     #[arg(long, default_value = "5", value_parser = node_count, value_name = "NUMBER|A,B,...")]
-    #[arg(help_heading = "Cluster", visible_alias = "node-count")]
+    #[arg(help_heading = "Cluster", alias = "node-count")]
     nodes: u8,
     /// The names in `--nodes`, or those that the environment gives its nodes.
     #[arg(skip)]
@@ -136,7 +136,7 @@ settings! {
 
     /// Total number of concurrent clients
     #[arg(long, default_value_t = 10, value_parser = clients)]
-    #[arg(help_heading = "Workload", visible_alias = "concurrency", value_name = "N")]
+    #[arg(help_heading = "Workload", alias = "concurrency", value_name = "N")]
     clients: u32,
     /// Multiply the clients by the number of nodes, as `--concurrency 2n` does
     #[arg(long, hide = true)]
@@ -152,7 +152,7 @@ settings! {
     idle_rate: Option<u32>,
     /// Number of keys in use at a time [default: a fifth of the clients, at least 2]
     #[arg(long, value_parser = clap::value_parser!(u32).range(1..=10_000))]
-    #[arg(help_heading = "Workload", visible_alias = "key-count", value_name = "N")]
+    #[arg(help_heading = "Workload", alias = "key-count", value_name = "N")]
     keys: Option<u32>,
     /// Number of operations on a key before it is replaced by a new one
     #[arg(long, default_value = "150..250", value_parser = count_range, value_name = "MIN..MAX")]
@@ -172,7 +172,7 @@ settings! {
     /// Check against this consistency model instead of the one that the target claims (tribunal
     /// list consistency)
     #[arg(long, value_name = "MODEL")]
-    #[arg(help_heading = "Checking", visible_aliases = ["consistency", "consistency-models"])]
+    #[arg(help_heading = "Checking", aliases = ["consistency", "consistency-models"])]
     claim: Option<String>,
     /// Set a target or workload option; may be repeated (tribunal show NAME)
     #[arg(long = "set", value_name = "NAME=VALUE")]
@@ -196,7 +196,7 @@ settings! {
     op_timeout: Duration,
     /// Mean interval between faults of one class [default: depends on the class]
     #[arg(long, value_parser = duration, value_name = "DURATION")]
-    #[arg(help_heading = "Faults", visible_alias = "nemesis-interval")]
+    #[arg(help_heading = "Faults", alias = "nemesis-interval")]
     fault_interval: Option<Duration>,
     /// Mean duration of a fault [default: depends on the class]
     #[arg(long, value_parser = duration, value_name = "DURATION", help_heading = "Faults")]

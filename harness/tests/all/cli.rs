@@ -294,7 +294,7 @@ fn parsed(line: &str) -> Vec<(String, Vec<std::ffi::OsString>)> {
 }
 
 #[test]
-fn aliases_set_the_same_values_as_their_flags_and_are_shown_in_the_help() {
+fn aliases_set_the_same_values_as_their_flags_and_the_help_shows_one_spelling() {
     let folder = folder();
     for (command, flag, alias, value) in [
         ("run", "faults", "nemesis", "partition,kill"),
@@ -318,7 +318,7 @@ fn aliases_set_the_same_values_as_their_flags_and_are_shown_in_the_help() {
         let with = |name: &str| parsed(&format!("tribunal {command} x --{name} {value}"));
         assert_eq!(with(alias), with(flag), "{command} --{alias}");
         let (_, help, _) = said(folder.path(), &[command, "--help"]);
-        assert!(help.contains(&format!("--{alias}")), "{command} --{alias}: {help}");
+        assert!(!help.contains("[alias"), "{command}: {help}");
     }
 }
 

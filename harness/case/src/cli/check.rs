@@ -25,7 +25,7 @@ pub struct CheckArgs {
     #[arg(
         short,
         long,
-        visible_aliases = ["claim", "consistency-models"],
+        aliases = ["claim", "consistency-models"],
         value_name = "MODEL",
         value_delimiter = ','
     )]

@@ -26,7 +26,7 @@ pub struct HuntArgs {
     pub seed: Option<u64>,
     /// Stop after this many cases
     #[arg(long = "cases", value_name = "N", value_parser = clap::value_parser!(u64).range(1..))]
-    #[arg(visible_aliases = ["seeds", "test-count"])]
+    #[arg(aliases = ["seeds", "test-count"])]
     pub seeds: Option<u64>,
     /// Wall-clock time limit for the whole hunt [default without --cases: 60s; 10m on real nodes]
     #[arg(long, value_parser = duration, value_name = "DURATION")]
@@ -129,22 +129,16 @@ pub struct PinArgs {
     #[arg(short, long)]
     pub workload: Option<String>,
     /// Number of nodes
-    #[arg(long, value_parser = clap::value_parser!(u8).range(1..=9), visible_alias = "node-count")]
+    #[arg(long, value_parser = clap::value_parser!(u8).range(1..=9), alias = "node-count")]
     pub nodes: Option<u8>,
     /// Total number of concurrent clients
-    #[arg(long, value_parser = clients, visible_alias = "concurrency")]
+    #[arg(long, value_parser = clients, alias = "concurrency")]
     pub clients: Option<u32>,
     /// Target operations per second across all clients
     #[arg(long, value_parser = clap::value_parser!(u32).range(1..))]
     pub rate: Option<u32>,
     /// Comma-separated faults or fault groups to inject, or "none" (tribunal list faults)
-    #[arg(
-        short,
-        long,
-        value_delimiter = ',',
-        visible_alias = "nemesis",
-        allow_hyphen_values = true
-    )]
+    #[arg(short, long, value_delimiter = ',', alias = "nemesis", allow_hyphen_values = true)]
     pub faults: Option<Vec<String>>,
     /// How the target serves reads; shorthand for --set reads=...
     #[arg(long, value_name = "index|lease")]
@@ -153,7 +147,7 @@ pub struct PinArgs {
     #[arg(long = "set", value_name = "NAME=VALUE")]
     pub options: Vec<String>,
     /// Duration of the workload and fault injection in each case
-    #[arg(long, value_parser = duration, value_name = "DURATION", visible_alias = "time-limit")]
+    #[arg(long, value_parser = duration, value_name = "DURATION", alias = "time-limit")]
     pub run_time: Option<Duration>,
 }
 

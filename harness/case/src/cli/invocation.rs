@@ -253,6 +253,10 @@ pub struct InitFlags {
     #[arg(long, value_name = "SERVER", conflicts_with_all = ["start", "port", "nodes", "client", "service", "compose"])]
     pub like: Option<Option<String>>,
 
+    /// Describe a message queue, which claims to deliver at least once
+    #[arg(long, conflicts_with_all = ["like", "service", "compose"])]
+    pub queue: bool,
+
     /// Describe a service with a database, whose requests are retried and have side effects
     #[arg(long)]
     pub service: bool,

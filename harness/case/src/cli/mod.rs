@@ -198,7 +198,7 @@ pub struct ReportArgs {
     #[arg(short, long)]
     pub model: Option<String>,
     /// Consistency model of a history file, as for tribunal check
-    #[arg(short, long, value_name = "MODEL", visible_aliases = ["claim", "consistency-models"])]
+    #[arg(short, long, value_name = "MODEL", aliases = ["claim", "consistency-models"])]
     pub consistency: Option<String>,
     #[command(flatten)]
     #[expect(missing_docs, reason = "clap shows StoreArgs")]

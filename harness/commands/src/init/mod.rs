@@ -1,8 +1,8 @@
 //! `tribunal init`: writes the description of somebody's own system, from flags or from answers.
 
+mod client_tables;
 mod compose;
 mod like;
-mod registers;
 mod service;
 
 use harness_case::cli::InitArgs;
@@ -25,6 +25,9 @@ pub(super) fn init(args: &InitArgs, flags: &InitFlags) -> Result<Ending, Failure
         return Err(taken(&args.output));
     }
     let is_built_in = flags.client.and_then(compose::usual_port).is_some();
+    if flags.queue && is_built_in {
+        return Err(Failure::Usage("--queue takes --client http or --client program".into()));
+    }
     if flags.service && is_built_in {
         return Err(Failure::Usage("--service needs --client http or --client program".to_owned()));
     }
@@ -45,7 +48,7 @@ pub(super) fn init(args: &InitArgs, flags: &InitFlags) -> Result<Ending, Failure
             template.system_file
         }
         Some(compose) => compose::system_file(args, flags, compose)?,
-        None if !is_built_in && is_service()? => service::of_processes(args),
+        None if !is_built_in && !flags.queue && is_service()? => service::of_processes(args),
         None => database_file(args, flags)?,
     };
     let read = toml::from_str::<SystemFile>(&text).map_err(|error| error.to_string());
@@ -93,11 +96,12 @@ fn database_file(args: &InitArgs, flags: &InitFlags) -> Result<String, Failure> 
     let port = answered("Client port?", args.port.as_deref(), &usual_port)?;
     let nodes = answered("Number of nodes?", args.nodes.as_deref(), "3")?;
     let client = flags.client.and_then(|it| compose::usual_client_table(it, &port));
-    let client = client.unwrap_or_else(|| registers::client_tables(args.client, &port));
+    let client = client.unwrap_or_else(|| client_tables::template(args.client, flags.queue, &port));
     let quoted = |text: &str| toml::Value::from(text).to_string();
     let test = test_table(nodes.trim() != "1");
+    let claims = if flags.queue { client_tables::QUEUE_CLAIM } else { "" };
     Ok(format!(
-        "[system]\nname  = {}\nnodes = {nodes}\nstart = {}\n\n{client}\n{test}",
+        "[system]\nname  = {}\nnodes = {nodes}\nstart = {}\n{claims}\n{client}\n{test}",
         quoted(&name),
         quoted(&start),
     ))

@@ -128,7 +128,7 @@ fn describe(
     let database = layout.database;
     let is_store = database.name == entry.name && flags.database.is_none() && !flags.service;
     if is_store && !layout::serves_http(entry, port.parse().ok(), services) {
-        let tables = super::registers::client_tables(args.client, &port);
+        let tables = super::client_tables::template(args.client, false, &port);
         return Ok(format!("{text}\n{tables}\n{DATABASE_TEST}"));
     }
     tell("effects are listed on", &database.name, "--database SERVICE");
