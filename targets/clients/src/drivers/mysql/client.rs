@@ -142,6 +142,9 @@ impl Client for MysqlClient {
         let Some(request) = TypedRequest::of(self.plan.interface, op) else {
             return Outcome::Fail("unsupported operation".into());
         };
+        if let Some(why) = self.plan.variety.sql.refusal_of(&request) {
+            return Outcome::Fail(why.into());
+        }
         // A session that is dropped takes its transaction with it.
         let done = timeout_at(deadline, session.carry_out(&self.plan.variety, &request))
             .await

@@ -76,7 +76,7 @@ impl Session {
             if session.is_primary().await? {
                 variety.create_own_tables(&mut session).await?;
             }
-        } else if needs_tables {
+        } else if needs_tables && variety.sql.creates_built_in_tables() {
             match session.query("SELECT 1 FROM tribunal_keys, tribunal_accounts LIMIT 0").await {
                 Err(SqlError::Server { code: NO_TABLE, .. }) => session.create_tables().await?,
                 found => drop(found?),
@@ -148,6 +148,8 @@ impl Session {
         let sql = &variety.sql;
         self.has_sent_commit = false;
         self.query(sql.own_begin().as_deref().unwrap_or("START TRANSACTION")).await?;
+        // The user's statement need not open a transaction, so any later one may commit.
+        self.has_sent_commit = sql.own_begin().is_some();
         let reply = match request {
             TypedRequest::Plain(Request::Txn(TxnRequest(steps))) => {
                 variety.run(self, steps).await?

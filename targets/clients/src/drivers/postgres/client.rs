@@ -96,6 +96,9 @@ impl Client for PostgresClient {
         let Some(request) = TypedRequest::of(self.plan.interface, op) else {
             return Outcome::Fail("unsupported operation".into());
         };
+        if let Some(why) = self.plan.variety.sql.refusal_of(&request) {
+            return Outcome::Fail(why.into());
+        }
         let deadline = Instant::now() + self.options.op_timeout;
         let session = match self.connected(node, deadline, true).await {
             Ok(session) => session,

@@ -33,8 +33,15 @@ const DEFINITE: [&str; 10] =
 /// is not there, a missing privilege.
 const LOGIN_IN_VAIN: [&str; 3] = ["28", "3D", "42"];
 
-/// The same of a statement: an unsupported feature, a syntax error, a missing privilege.
-const STATEMENT_IN_VAIN: [&str; 3] = ["0A", "42601", "42501"];
+/// The same of a statement: an unsupported feature, a syntax error, an unknown name, a missing
+/// privilege.
+const STATEMENT_IN_VAIN: [&str; 2] = ["0A", "42"];
+
+/// Except for a table that a standby does not have yet, or that another client is creating.
+const RACE_FOR_TABLE: [&str; 3] = ["42P01", "42P07", "42710"];
+
+/// The driver's error if a server asks for a password that it does not have.
+const NO_PASSWORD: &str = "password missing";
 
 /// Errors of a login by their text. PgBouncer has one code for a wrong password and a server that
 /// is down.
@@ -86,6 +93,11 @@ impl Refusal {
         if let Some(why) = super::super::transport::certificate_rejection(self) {
             return why.to_owned();
         }
+        if self.code.is_none() && self.text.contains(NO_PASSWORD) {
+            return format!(
+                "{LOGIN_REFUSED}the server asks for a password; write USER:{{env:NAME}}@"
+            );
+        }
         let in_vain = self.has_code(&LOGIN_IN_VAIN)
             || LOGIN_IN_VAIN_TEXTS.iter().any(|text| self.text.contains(text));
         if in_vain { format!("{LOGIN_REFUSED}{}", self.text) } else { self.text.clone() }
@@ -109,7 +121,9 @@ impl OpenError {
     pub(super) fn operation_error(&self) -> String {
         match self {
             Self::Login(refusal) => refusal.of_login(),
-            Self::Schema(refusal) if refusal.has_code(&STATEMENT_IN_VAIN) => {
+            Self::Schema(refusal)
+                if refusal.has_code(&STATEMENT_IN_VAIN) && !refusal.has_code(&RACE_FOR_TABLE) =>
+            {
                 format!("{SET_UP_REFUSED}{}; see `statements` in [client]", refusal.text)
             }
             Self::Schema(refusal) | Self::OptionalSetting(refusal) => refusal.text.clone(),

@@ -84,7 +84,7 @@ impl ClientDriver for Driver {
     }
 
     fn has(&self, client: &ClientConfig, function: &str) -> bool {
-        client.allows(function)
+        client.allows(function) && replacements::Replacements::of(client).supports(function)
     }
 
     fn removes_keys(&self, _: &ClientConfig) -> bool {

@@ -109,7 +109,8 @@ impl Session {
             Some(begin) => session.begin = begin,
             None => session.adopt_permitted_settings().await.map_err(OpenError::OptionalSetting)?,
         }
-        if !variety.create_own_tables(&mut &session).await.map_err(OpenError::Schema)? {
+        variety.create_own_tables(&mut &session).await.map_err(OpenError::Schema)?;
+        if variety.sql.creates_built_in_tables() {
             schema::create_if_missing(&session.client).await.map_err(OpenError::Schema)?;
         }
         variety.create_tables(&mut &session).await.map_err(OpenError::Schema)?;
@@ -182,7 +183,7 @@ impl Session {
             TypedRequest::Range(request) => {
                 *progress = Progress::Committing;
                 let rows = self
-                    .query_and_commit(&variety.sql.range_statements(request).join("; "))
+                    .query_and_commit(&variety.sql.range_statements(request).join("\n; "))
                     .await?;
                 return rows.read(|rows| range_reply(request, rows));
             }
@@ -199,9 +200,10 @@ impl Session {
         Ok(Rows::new(self.client.simple_query(statements).await?))
     }
 
-    /// Runs one statement as a transaction, in one round trip.
+    /// Runs one statement as a transaction, in one round trip. The user's statements may end with
+    /// comments.
     async fn query_and_commit(&self, statement: &str) -> Result<Rows, Refusal> {
-        self.query(&format!("{}; {statement}; {}", self.begin, self.commit)).await
+        self.query(&format!("{}\n; {statement}\n; {}", self.begin, self.commit)).await
     }
 
     async fn txn(
@@ -210,13 +212,22 @@ impl Session {
         steps: &[Micro],
         progress: &mut Progress,
     ) -> Result<Reply, Refusal> {
-        self.client.batch_execute(&self.begin).await?;
+        self.begin(&variety.sql, progress).await?;
         let reply = variety.run(&mut &*self, steps).await?;
         match reply {
             Reply::Refused(_) => self.roll_back().await?,
             _ => self.commit(progress).await?,
         }
         Ok(reply)
+    }
+
+    async fn begin(&self, sql: &Sql, progress: &mut Progress) -> Result<(), Refusal> {
+        self.client.batch_execute(&self.begin).await?;
+        // The user's statement need not open a transaction, so any later one may commit.
+        if sql.own_begin().is_some() {
+            *progress = Progress::Committing;
+        }
+        Ok(())
     }
 
     async fn commit(&self, progress: &mut Progress) -> Result<(), Refusal> {
@@ -257,7 +268,7 @@ impl Session {
             let all = sql.text(Statement::ReadBalances);
             return Ok(Reply::Value(self.query_and_commit(&all).await?.balances()?));
         };
-        self.client.batch_execute(&self.begin).await?;
+        self.begin(sql, progress).await?;
         let mut left = Vec::new();
         for (account, change) in [(from, -amount), (to, amount)] {
             let select = sql.text(Statement::ReadBalance { account });

@@ -29,6 +29,8 @@ const STATEMENTS: [(&str, &[&str]); 13] = [
 
 const CREATE: &str = "create";
 
+const BUILT_IN_TABLES: [&str; 2] = ["tribunal_keys", "tribunal_accounts"];
+
 /// Makes a text a literal of the server's SQL.
 type Quote = fn(&str) -> String;
 
@@ -38,6 +40,30 @@ pub(in super::super) struct Replacements(Table);
 impl Replacements {
     pub(in super::super) fn of(client: &ClientConfig) -> Self {
         Self(client.get(KEY.name()).unwrap_or_default())
+    }
+
+    /// Whether a statement on data names none of the built-in tables.
+    pub(in super::super) fn has_own_tables(&self) -> bool {
+        let is_own = |text: &String| {
+            let text = text.to_ascii_lowercase();
+            !BUILT_IN_TABLES.iter().any(|table| text.contains(table))
+        };
+        let of_data = STATEMENTS.iter().skip_while(|(name, _)| *name != "read");
+        of_data.filter_map(|(name, _)| self.0.get(*name)).flat_map(texts_of).any(is_own)
+    }
+
+    /// Whether the built-in statement of this name would use other tables than the user's do.
+    pub(in super::super) fn lacks(&self, name: &str) -> bool {
+        !self.0.contains_key(name) && self.has_own_tables()
+    }
+
+    /// Whether it has the statements for a function that workloads can do without.
+    pub(in super::super) fn supports(&self, function: &str) -> bool {
+        match function {
+            "cas" | "delete" | "scan" => !self.lacks(function),
+            "batch" => !self.lacks("delete"),
+            _ => true,
+        }
     }
 
     pub(in super::super) fn check(&self) -> Result<(), ConfigError> {
@@ -124,6 +150,15 @@ mod tests {
         let quote = |text: &str| format!("<{text}>");
         assert_eq!(own.get("cas", &[1, 2, 3], quote).unwrap(), "CALL swap(<o'; DROP>, 3, 1, 2)");
         assert_eq!(own.get("read", &[1], quote), None);
+    }
+
+    #[test]
+    fn built_in_statements_are_not_mixed_with_those_on_other_tables() {
+        let own = parse(json!({"read": "SELECT v, NULL FROM mine WHERE id = {key}"}));
+        assert!(own.lacks("write") && !own.lacks("read") && !own.supports("scan"));
+        let write = "UPSERT INTO Tribunal_Keys VALUES ({key}, {value})";
+        let compatible = parse(json!({"begin": "BEGIN", "write": write}));
+        assert!(!compatible.lacks("read") && compatible.supports("scan"));
     }
 
     #[test]

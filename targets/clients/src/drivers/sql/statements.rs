@@ -1,8 +1,14 @@
 //! The text of statements. Nothing but numbers and quoted saved values is ever put into one. Pure.
 
+use super::super::connection::SET_UP_REFUSED;
+use super::super::typed_request::TypedRequest;
 use super::forms::{INDEXES, SqlForms, TABLES};
 use super::replacements::Replacements;
 use checkers_core::ranges::RangeRequest;
+use targets_core::interfaces::Request;
+use targets_core::interfaces::bank::BankRequest;
+use targets_core::interfaces::kv::KvRequest;
+use targets_core::interfaces::txn::{Micro, TxnRequest};
 use targets_core::interfaces::{Reply, Value};
 
 /// With the forms `tables` or `indexes`, keys live in these. Their column `alias` repeats the key.
@@ -47,11 +53,39 @@ pub(in super::super) enum Statement {
 pub(in super::super) struct Sql {
     pub(super) dialect: &'static Dialect,
     replacements: Replacements,
+    has_own_tables: bool,
 }
 
 impl Sql {
     pub(in super::super) fn new(dialect: &'static Dialect, replacements: Replacements) -> Self {
-        Self { dialect, replacements }
+        Self { dialect, has_own_tables: replacements.has_own_tables(), replacements }
+    }
+
+    /// Why a request is not sent, if it needs a statement that the user's tables do not have.
+    pub(in super::super) fn refusal_of(&self, request: &TypedRequest) -> Option<String> {
+        let (TypedRequest::Plain(request), true) = (request, self.has_own_tables) else {
+            return None;
+        };
+        let of_step = |step: &Micro| match step {
+            Micro::Read(_) => "read",
+            Micro::Write(..) => "write",
+            Micro::Append(..) => "append",
+        };
+        let needed = match request {
+            Request::Txn(TxnRequest(steps)) => steps.iter().map(of_step).collect(),
+            Request::Kv(KvRequest::Read { .. }) => vec!["read"],
+            Request::Kv(KvRequest::Write { .. }) => vec!["write"],
+            Request::Bank(BankRequest::Transfer { .. }) => vec!["read-balance", "write-balance"],
+            Request::Bank(_) => vec!["read-balances"],
+            _ => Vec::new(),
+        };
+        let name = needed.into_iter().find(|name| self.replacements.lacks(name))?;
+        Some(format!("{SET_UP_REFUSED}[client.statements] has tables of its own, but no `{name}`"))
+    }
+
+    /// Whether the built-in tables are needed, and nobody else creates them.
+    pub(in super::super) fn creates_built_in_tables(&self) -> bool {
+        !self.has_own_tables && self.own_schema().is_none()
     }
 
     pub(in super::super) fn own_schema(&self) -> Option<Vec<String>> {

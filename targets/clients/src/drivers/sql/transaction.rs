@@ -51,7 +51,7 @@ pub(in super::super) struct Variety {
     pub(in super::super) sql: Sql,
     forms: SqlForms,
     state: Mutex<State>,
-    has_own_tables: tokio::sync::OnceCell<bool>,
+    has_created_own_tables: tokio::sync::OnceCell<()>,
 }
 
 #[derive(Debug)]
@@ -77,7 +77,7 @@ impl Variety {
             sql,
             forms: forms.cloned().unwrap_or_default(),
             state: Mutex::new(state),
-            has_own_tables: Default::default(),
+            has_created_own_tables: Default::default(),
         }
     }
 
@@ -91,17 +91,17 @@ impl Variety {
         self.sql.replacement(Statement::Delete { key }).unwrap_or_else(|| self.row(key).delete())
     }
 
-    /// Runs the user's `create` statements, if there are any and a table is missing. The
-    /// sessions of a run take turns, so that none reads a table that is still being filled.
+    /// Runs the user's `create` statements, if there are any and a read fails. Servers differ in
+    /// their errors for a missing table. The sessions of a run take turns, so that none reads a
+    /// table that is still being filled.
     pub(in super::super) async fn create_own_tables<S: Statements>(
         &self,
         session: &mut S,
-    ) -> Result<bool, S::Error> {
-        let Some(statements) = self.sql.own_schema() else { return Ok(false) };
+    ) -> Result<(), S::Error> {
+        let Some(statements) = self.sql.own_schema() else { return Ok(()) };
         let create = async {
-            match session.execute(&self.sql.probe_of_own_tables()).await {
-                Err(error) if S::kind_of(&error) == ErrorKind::MissingTable => {}
-                found => return found.map(|_| true),
+            if session.execute(&self.sql.probe_of_own_tables()).await.is_ok() {
+                return Ok(());
             }
             for statement in statements {
                 match session.execute(&statement).await {
@@ -111,9 +111,9 @@ impl Variety {
                     _ => {}
                 }
             }
-            Ok(true)
+            Ok(())
         };
-        self.has_own_tables.get_or_try_init(|| create).await.copied()
+        self.has_created_own_tables.get_or_try_init(|| create).await.copied()
     }
 
     #[cfg(feature = "mysql")]
