@@ -161,7 +161,9 @@ pub fn log_end(log: &Path) -> Option<String> {
         format!(
             "  | {}",
             harness_config::terminal::screen::harmless_sentence(
-                &targets_core::secrets::mask_quoted(line)
+                &targets_core::secrets::mask_quoted(
+                    &anstream::adapter::strip_str(line).to_string()
+                )
             )
         )
     };

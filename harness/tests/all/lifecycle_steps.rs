@@ -86,6 +86,35 @@ start   = ["sh", "-c", 'test ${#1} = 23 && exec sleep 600', "agent", "{saved:key
 }
 
 #[test]
+fn each_node_keeps_the_value_that_it_has_saved() {
+    let steps = r#"[roles.agent]
+count   = 2
+clients = false
+start   = "sleep 600"
+[cluster]
+ready = [
+    { run = "echo token-of-{name}", on = "agent", saves = { own = "{body}" } },
+    { run = "test {saved:own} = token-of-{name}", on = "agent", timeout = "2s" },
+]"#;
+    let Some(directory) = describe(&FILE.replace("[cluster]", steps)) else { return };
+    let (code, text) = tribunal(directory.path(), &["try"]);
+    assert_eq!(code, 0, "{text}");
+}
+
+#[test]
+fn a_step_that_fails_after_printing_its_value_does_not_show_it() {
+    let step = r#"
+        setup.run = ["sh", "-c", "echo key=$((6 * 7))issued; false"]
+        setup.retry = false
+        setup.saves.key.pattern = 'key=(\S+)'
+        # "#;
+    let file = FILE.replace("setup = ", step).replace("ready = \"GET /health\"", "");
+    let Some(directory) = describe(&file) else { return };
+    let (code, text) = tribunal(directory.path(), &["run"]);
+    assert!(code == 10 && text.contains("withheld") && !text.contains("42issued"), "{text}");
+}
+
+#[test]
 fn a_step_that_never_succeeds_is_named_with_its_last_output() {
     let file =
         FILE.replace("\"{saved:key}\"}', timeout = \"20s\"", "\"guess\"}', timeout = \"2s\"");

@@ -54,7 +54,11 @@ fn of_status(request: &Request, op: &Op, status: u16) -> String {
              is absent"
                 .to_owned()
         }
-        404 | 405 | 501 => {
+        404 => format!(
+            "{f} returned 404: the server does not support {send:?}, or what it refers to does not \
+             exist yet; `setup` and `ready` in [cluster] can create and await that"
+        ),
+        405 | 501 => {
             format!("{f} returned {status}: the server does not support {send:?}")
         }
         400 | 406 | 411 | 415 | 422 => format!(

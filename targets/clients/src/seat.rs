@@ -159,7 +159,7 @@ impl<'a> Seat<'a> {
             // A node needs the port in the clients' address, whose login it is not told. Whoever
             // uses the value has waited for it.
             ("saved", Some(name)) => {
-                Some(targets_core::saved_values::get(name).unwrap_or_default())
+                Some(targets_core::saved_values::get_on_node(self.me, name).unwrap_or_default())
             }
             ("env", Some(_)) if self.is_draft => Some(String::new()),
             ("env", Some(variable)) => std::env::var(variable).ok(),

@@ -21,6 +21,23 @@ pub fn save(name: &str, value: &str) {
     VALUES.write().unwrap_or_else(PoisonError::into_inner).insert(name.into(), value.into());
 }
 
+/// Also keeps the value for this node, whatever other nodes save under that name.
+pub fn save_on_node(node: usize, name: &str, value: &str) {
+    save(name, value);
+    let mut values = VALUES.write().unwrap_or_else(PoisonError::into_inner);
+    values.insert(name_on_node(node, name), value.into());
+}
+
+/// The node's own value, or else the latest of any node.
+pub fn get_on_node(node: usize, name: &str) -> Option<String> {
+    get(&name_on_node(node, name)).or_else(|| get(name))
+}
+
+/// No placeholder can have this name.
+fn name_on_node(node: usize, name: &str) -> String {
+    format!("{node}}}{name}")
+}
+
 pub fn get(name: &str) -> Option<String> {
     VALUES.read().unwrap_or_else(PoisonError::into_inner).get(name).cloned()
 }

@@ -13,6 +13,7 @@ pub struct Tap {
 impl Tap {
     /// Notes a request and its answer.
     pub fn note(&self, sent: String, heard: String) {
+        let [sent, heard] = [sent, heard].map(|text| crate::secrets::mask(&text).into_owned());
         self.exchanges.lock().unwrap_or_else(PoisonError::into_inner).push((sent, heard));
     }
 

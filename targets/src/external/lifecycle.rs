@@ -20,7 +20,7 @@ use targets_core::threads;
 const RETRY_EVERY: Duration = Duration::from_millis(200);
 const POLL_EVERY: Duration = Duration::from_millis(10);
 
-/// How long one attempt may take if a fault or a slow start can make it hang.
+/// How long one attempt of a readiness check may take.
 const ATTEMPT_MAX: Duration = Duration::from_secs(10);
 
 /// Whose steps run in the background.
@@ -233,9 +233,8 @@ impl Operator {
         let by_default = list != StepList::Setup || !self.config.description.runs_already();
         let is_retried = step.retry.unwrap_or(by_default);
         let attempt_timeout = match list {
-            StepList::Setup => timeout,
-            StepList::AfterStart if step.timeout.is_some() => timeout,
-            StepList::AfterStart | StepList::Ready => timeout.min(ATTEMPT_MAX),
+            StepList::Setup | StepList::AfterStart => timeout,
+            StepList::Ready => timeout.min(ATTEMPT_MAX),
         };
         let mut first = None;
         while !cancelled() {

@@ -291,8 +291,11 @@ impl Operator {
         cancelled: &dyn Fn() -> bool,
     ) -> Result<String, StepError> {
         let (mut result, mut page) = self.run_unmasked(step, (node, subject), timeout, cancelled);
-        if result.is_ok() && !step.saves.is_empty() {
-            result = save_values(step, &std::mem::replace(&mut page.text, WITHHELD.to_owned()));
+        // A step that fails may have printed its secret all the same.
+        let has_value = || step.saves.values().any(|part| part.find_in(&page.text).is_ok());
+        if result.is_ok() && !step.saves.is_empty() || has_value() {
+            let output = std::mem::replace(&mut page.text, WITHHELD.to_owned());
+            result = result.and_then(|()| save_values(step, node, &output));
         }
         masked_result(step, node, result, &page.text)
     }
@@ -409,12 +412,12 @@ impl Operator {
 }
 
 /// Saves all of a step's values, or none.
-fn save_values(step: &Step, output: &str) -> Result<(), String> {
+fn save_values(step: &Step, node: NodeId, output: &str) -> Result<(), String> {
     let found = step.saves.iter().map(|(name, part)| {
         Ok((name, part.find_in(output).map_err(|error| format!("cannot save {name}: {error}"))?))
     });
     for (name, value) in found.collect::<Result<Vec<_>, String>>()? {
-        saved_values::save(name, &value);
+        saved_values::save_on_node(node.0.into(), name, &value);
     }
     Ok(())
 }

@@ -5,6 +5,9 @@ use serde_json::Value;
 use targets_clients::template;
 use targets_core::saved_values::BYTES_MAX;
 
+/// So many lines of an output are tried as the start of its JSON.
+const DOCUMENTS_MAX: usize = 64;
+
 /// Where the output of a step has a value.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(untagged, expecting = "expected \"{body}\", \"{body:/POINTER}\" or { pattern = 'REGEX' }")]
@@ -59,11 +62,19 @@ impl OutputPart {
 
 fn part_of(output: &str, pointer: Option<&str>) -> Option<String> {
     let Some(pointer) = pointer else { return Some(output.trim().to_owned()) };
-    match serde_json::from_str::<Value>(output).ok()?.pointer(pointer)? {
-        Value::Null => None,
-        Value::String(text) => Some(text.clone()),
-        other => Some(other.to_string()),
-    }
+    // The output of a command includes its warnings, so the JSON may begin on a later line.
+    let line_starts = output.match_indices('\n').map(|(at, _)| at + 1);
+    let candidates = [0].into_iter().chain(line_starts).map(|at| &output[at..]);
+    let documents = candidates.filter(|it| it.len() == output.len() || it.starts_with(['{', '[']));
+    documents.take(DOCUMENTS_MAX).find_map(|text| {
+        let document =
+            serde_json::Deserializer::from_str(text).into_iter::<Value>().next()?.ok()?;
+        match document.pointer(pointer)? {
+            Value::Null => None,
+            Value::String(text) => Some(text.clone()),
+            other => Some(other.to_string()),
+        }
+    })
 }
 
 #[cfg(test)]
@@ -79,6 +90,7 @@ mod tests {
             (json!("{body:/keys/0}"), r#"{"keys": ["{a}"]}"#, Some("{a}")),
             (json!({"pattern": r"Key: (\S+)"}), "warning\nKey: abc\n", Some("abc")),
             (json!("{body:/token}"), r#"{"token": null}"#, None),
+            (json!("{body:/token}"), "[WARN] old flag\n{\"token\": \"a\"}\ndone", Some("a")),
             (json!("{body}"), "\n", None),
             (json!("{body}"), &long, None),
         ] {

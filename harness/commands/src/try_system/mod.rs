@@ -118,7 +118,8 @@ fn talk(tried: &Tried, site: &Site) -> Result<Ending, Failure> {
     if let Some(why) = harness_run::verdict::user_model::failure_to_start(case) {
         return Err(Failure::SetUp(why));
     }
-    say(&format!("starting {} nodes of {}", case.spec.nodes, case.target.name));
+    let plural = if case.spec.nodes == 1 { "" } else { "s" };
+    say(&format!("starting {} node{plural} of {}", case.spec.nodes, case.target.name));
     let begun = Instant::now();
     let explained = Cell::new(false);
     let explain = || {

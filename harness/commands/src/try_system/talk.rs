@@ -483,8 +483,8 @@ impl<'a> Talk<'a> {
             std::thread::sleep(Duration::from_millis(20));
         }
         say(&format!(
-            "\n{victim} was killed; the other nodes made no progress for {} s. A run will report \
-             this",
+            "\n{victim} was killed; the other nodes made no progress for {} s. That is \
+             expected only if the system has no failover",
             FAILOVER_MAX.as_secs()
         ));
     }
