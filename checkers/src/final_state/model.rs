@@ -39,6 +39,10 @@ pub enum WriteOrder {
     /// As `RealTime`, but only if one node acknowledged both: different nodes may stamp writes in
     /// an order of their own.
     PerNode,
+    /// As `PerNode`, but only for writes acknowledged before the event with this index, which skews
+    /// clocks.
+    #[doc(hidden)]
+    PerNodeBefore(usize),
     /// Never: any write may win, as when timestamps come from skewed clocks.
     Arbitrary,
 }
@@ -230,6 +234,9 @@ impl KeyWrites {
             match order {
                 WriteOrder::RealTime => is_later || has_seen_it,
                 WriteOrder::PerNode => is_later && write.node == source.node,
+                WriteOrder::PerNodeBefore(index) => {
+                    is_later && write.node == source.node && write.ok_index < Some(index)
+                }
                 WriteOrder::Arbitrary => false,
             }
         }))

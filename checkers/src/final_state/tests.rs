@@ -99,6 +99,8 @@ fn an_earlier_write_may_win_as_far_as_the_write_order_allows() {
     assert_eq!(lost("n2", WriteOrder::RealTime), 1);
     assert_eq!(lost("n2", WriteOrder::PerNode), 0);
     assert_eq!(lost("n1", WriteOrder::PerNode), 1);
+    assert_eq!(lost("n1", WriteOrder::PerNodeBefore(usize::MAX)), 1);
+    assert_eq!(lost("n1", WriteOrder::PerNodeBefore(2)), 0);
     assert_eq!(lost("n1", WriteOrder::Arbitrary), 0);
 }
 

@@ -21,6 +21,7 @@ use checkers_core::history::pairing::Operation;
 use checkers_core::history::{EventType, History, Symbol, Value};
 use checkers_core::nearly_sorted::NearlySorted;
 use rustc_hash::{FxHashMap, FxHashSet};
+use std::collections::BTreeMap;
 
 /// So many operations of one value are shown.
 const SHOWN_MAX: usize = 4;
@@ -52,6 +53,8 @@ pub(super) struct Queues<'h> {
     takes: Vec<Take>,
     pub(super) queues: FxHashMap<Option<Symbol>, Queue>,
     pub(super) are_logs: bool,
+    /// The values that the logs hold at their end.
+    surviving: FxHashSet<u32>,
 }
 
 /// What is known of a queue beside its values.
@@ -70,6 +73,17 @@ impl Queue {
     pub(super) fn unknown_consumption(self) -> usize {
         if self.unknown_drains > 0 { usize::MAX } else { self.unknown_takes as usize }
     }
+}
+
+/// What the final polls have shown of a log.
+#[derive(Default)]
+struct FinalLog {
+    /// The latest value at each offset.
+    entries: BTreeMap<i64, u32>,
+    /// Polls have led from its start to this offset.
+    read_until: i64,
+    /// Where its last poll has found its end.
+    end: Option<i64>,
 }
 
 /// What was done with one value.
@@ -124,7 +138,7 @@ impl<'h> Queues<'h> {
     /// end.
     pub(super) fn read_logs(history: &'h History, final_from: usize, doubts: &mut Doubts) -> Self {
         let mut logs = Self { are_logs: true, ..Self::default() };
-        let (mut seen, mut read_until) = (FxHashSet::default(), FxHashMap::default());
+        let (mut seen, mut finals) = (FxHashSet::default(), FxHashMap::<_, FinalLog>::default());
         let [append, poll] = ["append", "poll"].map(|name| history.symbols.get(name));
         for done in operations(history) {
             if Some(done.invoke.f) == append {
@@ -134,23 +148,36 @@ impl<'h> Queues<'h> {
                 continue;
             };
             let Some(entries) = log_entries(history, answer) else {
-                doubts.misfit(history, done.last_index(), "a list of offsets with their values");
+                doubts.misfit(
+                    history,
+                    done.last_index(),
+                    "a list of ascending offsets with values",
+                );
                 continue;
             };
-            let (log, until) = (logs.names.number(done.key()), read_until.entry(done.key()));
-            let (until, from) = (until.or_insert(0), Item::of(history, done.invoke.value).int());
-            if done.op.invoke_index() >= final_from && from.is_some_and(|from| from <= *until) {
+            let (log, last) =
+                (logs.names.number(done.key()), finals.entry(done.key()).or_default());
+            let is_final = done.op.invoke_index() >= final_from;
+            let from = Item::of(history, done.invoke.value).int();
+            last.end = from.filter(|from| entries.is_empty() && *from <= last.read_until);
+            if is_final && from.is_some_and(|from| from <= last.read_until) {
                 match entries.last() {
-                    Some((offset, _)) => *until = offset.saturating_add(1).max(*until),
+                    Some((at, _)) => last.read_until = at.saturating_add(1).max(last.read_until),
                     None => logs.queue(&done).emptied = Some(done.op),
                 }
             }
             for (place, item) in entries {
                 let value = logs.values.number(log as u32, item);
+                last.entries.extend(is_final.then_some((place, value)));
                 if seen.insert((value, place)) {
                     logs.takes.push(Take { value, op: done.op, place });
                 }
             }
+        }
+        for FinalLog { entries, end, .. } in finals.into_values() {
+            // A run reads every node, and another check compares them.
+            let end = end.filter(|_| final_from == 0).unwrap_or(i64::MAX);
+            logs.surviving.extend(entries.range(..end).map(|(_, value)| value));
         }
         logs.sorted()
     }
@@ -179,7 +206,7 @@ impl<'h> Queues<'h> {
             (EventType::Fail, _) => {
                 let error = done.complete.and_then(|event| event.error);
                 let error = error.map_or("", |error| history.text(error));
-                if ["empty", "exhausted"].iter().any(|word| error.contains(word)) {
+                if ["empty", "exhausted"].contains(&error.trim_start_matches(':')) {
                     self.queue(done).emptied = Some(done.op);
                 }
             }
@@ -216,6 +243,17 @@ impl<'h> Queues<'h> {
 
     fn queue(&mut self, done: &Done<'_>) -> &mut Queue {
         self.queues.entry(done.key()).or_default()
+    }
+
+    /// How often a value is missing. A log that was read to its end has to hold it still.
+    pub(super) fn missing(&self, life: &Life<'_>) -> usize {
+        let emptied = self.queues.get(&life.queue).and_then(|it| it.emptied);
+        let was_polled_before =
+            |end: Operation| life.takes.iter().any(|it| ended(it.op) < end.invoke_index());
+        let is_gone = self.are_logs
+            && !self.surviving.contains(&(life.number as u32))
+            && emptied.is_some_and(was_polled_before);
+        if is_gone { life.acknowledged() } else { life.missing() }
     }
 
     /// How many values there are.
@@ -320,7 +358,7 @@ fn log_entries(history: &History, answer: Value) -> Option<Vec<(i64, Item<'_>)>>
         let mut parts = entry.items()?;
         Some((parts.next()?.int()?, parts.next()?))
     });
-    entries.collect()
+    entries.collect::<Option<Vec<_>>>().filter(|all| all.is_sorted_by(|one, next| one.0 < next.0))
 }
 
 /// The index of the event that ends an operation; that of one that never ends is beyond all.

@@ -55,7 +55,7 @@ pub(super) fn missing(queues: &Queues<'_>, final_from: usize) -> BTreeMap<Option
     let mut missing: BTreeMap<Option<Symbol>, Missing> = BTreeMap::new();
     let state = |queue| queues.queues.get(&queue).copied().unwrap_or_default();
     for (number, life) in (0..).zip(queues.lives()) {
-        let count = life.missing();
+        let count = queues.missing(&life);
         if count == 0 {
             continue;
         }

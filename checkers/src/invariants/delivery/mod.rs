@@ -105,7 +105,9 @@ fn complain_of_losses(
         let end = queues.queues.get(&life.queue).and_then(|it| it.emptied);
         let ops = life.puts.iter().map(|put| put.op).take(1).chain(end).collect();
         complaints.add("lost", key(history, life.queue), ops, || {
-            format!("{} was acknowledged, but never delivered", queues.show(&life))
+            let fate =
+                if life.takes.is_empty() { "never delivered" } else { "is no longer in the log" };
+            format!("{} was acknowledged, but {fate}", queues.show(&life))
         });
     }
 }

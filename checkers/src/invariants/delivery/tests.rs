@@ -93,6 +93,20 @@ fn a_log_breaks_exactly_the_claims_that_forbid_its_defect() {
     }
 }
 
+#[test]
+fn an_entry_that_was_polled_has_to_stay_in_its_log() {
+    for (later, expected) in [
+        ("3 poll 0 ok []", "iii iii vvv"),
+        ("1 append 3 ok 1; 3 poll 0 ok [[0,1],[1,3]]; 3 poll 2 ok []", "iii iii vvv"),
+        // Only the last poll shows where a log ends, since an earlier one may be stale.
+        ("3 poll 0 ok []; 2 poll 2 ok []", "vvv vvv vvv"),
+        ("3 poll 0 ok [[1,2],[0,1]]", "uuu uuu uuu"),
+    ] {
+        let text = format!("1 append 1 ok 0; 1 append 2 ok 1; 2 poll 0 ok [[0,1],[1,2]]; {later}");
+        assert_eq!(verdicts(DeliveryClaim::check_logs, &sequential(&text)), expected, "{later}");
+    }
+}
+
 proptest! {
     /// Random intervals, against a comparison of all pairs.
     #[test]

@@ -4,6 +4,7 @@ use crate::verdict::recovery::excused_nodes;
 use checkers::final_state::{DataModel, Requirements, WriteOrder};
 use checkers_core::crashes::DiskFault;
 use checkers_core::history::History;
+use checkers_core::history::fault_action::FaultKind;
 use harness_case::TestCase;
 use harness_config::checks::Checks;
 use nemesis::fault::Fault;
@@ -51,6 +52,11 @@ pub(crate) fn requirements_after(
 ) -> Option<Requirements> {
     let mut requirements = requirements(case, plan, checks)?;
     let recovery = crate::verdict::recovery::expectation(case, history).filter(|it| it.is_binding);
+    let mut faults = history.model().faults.iter();
+    let skew = faults.find(|it| it.action.as_ref().is_some_and(|it| it.kind == FaultKind::Clock));
+    if let Some(skew) = skew.filter(|_| requirements.write_order != WriteOrder::RealTime) {
+        requirements.write_order = WriteOrder::PerNodeBefore(skew.began.index);
+    }
     requirements.excused_nodes = excused_nodes(case, history);
     requirements.rejoin_ms = recovery.map_or(0, |expected| expected.deadline.as_millis() as u64);
     Some(requirements)
