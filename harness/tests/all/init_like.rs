@@ -14,7 +14,8 @@ fn every_local_server_of_the_field_suite_is_written_with_the_files_that_it_names
     let catalogue: toml::Table =
         fs::read_to_string(field.join("systems.toml")).unwrap().parse().unwrap();
     let (_, listing) = tribunal(&field, &["init", "--like"]);
-    for (name, entry) in catalogue.iter().filter(|(_, entry)| entry.get("on").is_none()) {
+    let local = catalogue.iter().filter(|(_, entry)| entry.get("on").is_none());
+    for (name, entry) in local.filter(|(_, entry)| entry["safe"].get("file").is_some()) {
         assert!(listing.contains(&format!(" {name} ")), "{listing}");
         let directory = tempfile::tempdir().unwrap();
         for command in [&["init", "--like", name][..], &["run", "--dry-run"]] {
@@ -36,8 +37,9 @@ fn every_local_server_of_the_field_suite_is_written_with_the_files_that_it_names
 fn every_other_template_passes_a_dry_run() {
     let clients = ["http", "program", "postgres", "mysql", "redis", "etcd", "zookeeper", "s3"];
     let of_clients = clients.map(|client| format!("--client {client}"));
-    let others = ["--nodes 1", "--service", "--service --client program"].map(String::from);
-    for flags in of_clients.into_iter().chain(others) {
+    let kinds = ["--nodes 1", "--service", "--queue"];
+    let others = kinds.map(|kind| [kind.to_owned(), format!("{kind} --client program")]);
+    for flags in of_clients.into_iter().chain(others.concat()) {
         let directory = tempfile::tempdir().unwrap();
         for command in [format!("init {flags}"), "run --dry-run".to_owned()] {
             let variables = [("MYSQL_PWD", "made-up")];

@@ -20,9 +20,17 @@ const FILES: &[(&str, &str)] = embedded! {
     "etcd/kv.toml"
     "field/activemq/queue.toml" "field/activemq/broker.xml" "field/activemq/stomp_client.py"
     "field/cockroach/cluster.toml"
+    "field/couchdb/cluster.toml" "field/couchdb/local.ini" "field/couchdb/vm.args"
+    "field/garage/cluster.toml" "field/garage/garage.conf"
+    "field/h2/h2.toml"
+    "field/influxdb/influxdb.toml" "field/influxdb/influxdb.conf"
+    "field/kvrocks/replicated.toml" "field/kvrocks/kvrocks.conf"
     "field/meilisearch/awaited.toml"
+    "field/nomad/variables.toml" "field/nomad/server.hcl"
     "field/openldap/directory.toml" "field/openldap/database.conf" "field/openldap/ldap_client.py"
     "field/openldap/single.conf" "field/openldap/suffix.ldif"
+    "field/ovsdb/ovsdb.toml" "field/ovsdb/client.py" "field/ovsdb/kv.ovsschema"
+    "field/ovsdb/start.sh"
     "field/vault/raft.toml" "field/vault/raft.hcl"
     "galera/isolated.toml" "galera/client.py" "galera/node.sh"
     "mariadb/serializable.toml" "mariadb/init.sql" "mariadb/node.sh"
@@ -41,7 +49,7 @@ const WHAT_TO_CHANGE: &str = "\
 #
 # To test a fork, a compatible server or your own deployment, change:
 #   start     the command and the settings of a node, which keeps its data in {data}
-#   claims    what your configuration promises (tribunal list consistency)
+#   claims    in [system]: what your configuration promises (tribunal list consistency)
 #   [client]  the port and the login; write a password as {env:NAME}
 # Then run `tribunal try`. For a cluster that runs already, see `runs` in the manual.
 
@@ -56,7 +64,8 @@ pub(super) struct Template {
 /// Those on SSH hosts or in Compose need what the field suite sets up around them.
 fn local_systems() -> Vec<(String, Item)> {
     let catalogue: DocumentMut = CATALOGUE.parse().expect("a test parses the catalogue");
-    let local = catalogue.iter().filter(|(_, entry)| entry.get("on").is_none());
+    let is_usable = |entry: &Item| entry.get("on").is_none() && entry["safe"].get("file").is_some();
+    let local = catalogue.iter().filter(|(_, entry)| is_usable(entry));
     let mut systems = Vec::from_iter(local.map(|(name, entry)| (name.to_owned(), entry.clone())));
     systems.sort_by(|one, other| one.0.cmp(&other.0));
     systems
