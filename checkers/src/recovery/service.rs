@@ -44,6 +44,8 @@ struct Usage {
     before: BTreeMap<Symbol, (u64, u64)>,
     /// The same with contention counted as a success, since the node has answered.
     answers_before: BTreeMap<Symbol, (u64, u64)>,
+    /// The number of successes before the faults, and the time that they took.
+    latencies_before: (u64, u64),
     keys: FxHashMap<(Option<Symbol>, usize), KeyUsage>,
     /// The successes and the attempts until the final heal, and the time that they span.
     total: (u64, u64),
@@ -70,7 +72,8 @@ impl Expectation {
         let readers = RollCall::baseline(history).map_or(0, |it| it.serving.len());
         let first_fault = history.model().first_fault().map(|at| at.index);
         let summarize = |((f, is_read), usage): (_, Usage)| {
-            let Usage { mut before, answers_before, keys, total, span_ns, handovers } = usage;
+            let Usage { mut before, answers_before, keys, total, span_ns, handovers, .. } = usage;
+            let latency_ns = usage.latencies_before.1 / usage.latencies_before.0.max(1);
             let early = before.values().fold((0, 0), |sum, it| (sum.0 + it.0, sum.1 + it.1));
             let ratios =
                 [early, total].map(|(successes, attempts)| attempts.checked_div(successes));
@@ -86,6 +89,7 @@ impl Expectation {
             let baseline = of_servers.fold(Baseline::default(), |sum, (_, counts)| Baseline {
                 successes: sum.successes + counts.0,
                 attempts: sum.attempts + counts.1,
+                latency_ns,
             });
             let least = if is_main_read || is_presumed { readers.max(1) } else { 1 };
             let nodes_per_key = keys
@@ -177,6 +181,10 @@ impl Expectation {
                 let (successes, attempts) = usage.before.entry(node).or_default();
                 (*successes, *attempts) = (*successes + u64::from(is_ok), *attempts + 1);
                 key.before.extend(is_ok.then_some(node));
+                if is_ok {
+                    usage.latencies_before.0 += 1;
+                    usage.latencies_before.1 += complete.time_ns.saturating_sub(invoke.time_ns);
+                }
             } else if is_ok && invoked > healed {
                 key.after.insert(node);
             }

@@ -8,17 +8,28 @@ const DOUBLINGS_MAX: u32 = 3;
 /// A window needs this percentage of the baseline's share of successes.
 const REQUIRED_PERCENT: u64 = 90;
 
+/// An attempt is too slow if it takes so many times as long as in the baseline.
+const SLOWDOWN_MAX: u64 = 20;
+
 /// The attempts of a function before the first fault, on the nodes that served it.
 #[derive(Clone, Copy, Debug, Default)]
 #[doc(hidden)]
 pub struct Baseline {
     pub successes: u64,
     pub attempts: u64,
+    /// The mean of its successes.
+    pub latency_ns: u64,
 }
 
 impl Baseline {
     pub fn is_comparable(self) -> bool {
         self.attempts >= ATTEMPTS
+    }
+
+    /// Whether a success has come too late to count. A busy machine also slows quick requests down
+    /// many times over, so it must have used a good part of its timeout too.
+    pub fn is_too_slow(self, latency_ns: u64, timeout_ns: u64) -> bool {
+        latency_ns > (SLOWDOWN_MAX * self.latency_ns).max(timeout_ns / 4)
     }
 
     /// Each doubt about a node doubles its window, so that it does not pass one of many by luck.
@@ -82,8 +93,16 @@ mod tests {
 
     /// Whether a node passes if every `period`-th attempt fails.
     fn passes(successes: u64, attempts: u64, period: u64) -> bool {
-        let mut window = Baseline { successes, attempts }.window(1);
+        let mut window = Baseline { successes, attempts, latency_ns: 0 }.window(1);
         (1..).find_map(|attempt| window.add_attempt(attempt % period != 0)).unwrap()
+    }
+
+    #[test]
+    fn a_success_is_too_slow_only_far_from_its_baseline_and_near_its_timeout() {
+        let is_too_slow = |before, after| {
+            Baseline { latency_ns: before, ..Baseline::default() }.is_too_slow(after, 1000)
+        };
+        assert!(is_too_slow(2, 600) && !is_too_slow(2, 200) && !is_too_slow(50, 600));
     }
 
     #[test]

@@ -359,6 +359,26 @@ fn a_mock_loses_replies_but_is_never_killed() {
 }
 
 #[test]
+fn with_an_opening_a_mock_fails_before_and_after_delivery_in_turn() {
+    if !(require_python() && require_redis()) {
+        return;
+    }
+    let system = Descriptions::of("../examples/checkout");
+    let client = "[client]\nhttp = 'http://{ip}:8080'\n\
+                  submit = { send = 'POST /orders/{value}', ok = [201] }\n[vary]";
+    system.edit("tribunal.toml", "[vary]", client);
+    let run = "run --opening --faults error-responses@provider --time 10s --fault-interval 1s \
+               --fault-length 1s --rate 20 --op-timeout 5s --check duplicates-within=0s";
+    let (code, text) = tribunal(system.0.path(), &words(run));
+    assert_eq!(code, 0, "{text}");
+    let history = stored(&system, "history.jsonl");
+    let hits = history.lines().filter(|it| it.contains(r#""healed""#) && it.contains("status 503"));
+    let are_early = Vec::from_iter(hits.map(|line| line.contains("before the request arrived")));
+    let alternate = are_early.windows(2).all(|pair| pair[0] != pair[1]);
+    assert!(are_early.len() >= 2 && are_early[0] && alternate, "{are_early:?}");
+}
+
+#[test]
 fn a_default_run_loses_replies_and_leaves_the_service_up_most_of_the_time() {
     let Some(shop) = shop() else { return };
     let (code, text) = tribunal(shop.0.path(), &words("run --dry-run --time 100s"));

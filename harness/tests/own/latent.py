@@ -11,6 +11,9 @@ import traceback
 
 bug, data, address, primary = sys.argv[1:]
 os.chdir(data)
+# The other nodes begin to serve late, and never do so again after a restart.
+bug = "none" if bug == "warms-up" and address == primary else bug
+is_warming_up, started = bug == "warms-up", time.monotonic()
 if not os.path.exists("keys"):
     os.mkdir("keys")
     bug = "none"
@@ -34,6 +37,10 @@ def answer(path):
         return 503, ""
     if bug == "flaps" and time.monotonic() % 1 < 0.5:
         return 503, ""
+    if bug == "warms-up" or is_warming_up and time.monotonic() < started + 2:
+        return 503, ""
+    if bug == "slow":
+        time.sleep(0.4)
     if address != primary:
         return 307, ""
     if key == "all":

@@ -10,8 +10,6 @@ use std::process::ExitStatus;
 /// So many crashes of a node's children are kept, and as many other exits.
 const EXITS_MAX: usize = 4096;
 
-const SIGKILL: i32 = 9;
-
 /// The end of a descendant of a node's process.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ChildExit {
@@ -92,8 +90,8 @@ impl ChildExits {
         if child.exit == Exit::Code(0) {
             return;
         }
-        // SIGKILL comes from the kernel's lack of memory, or from a supervisor that gives up.
-        let is_error = matches!(child.exit, Exit::Code(_) | Exit::Signal(SIGKILL));
+        // The signals of program errors are judged for every child.
+        let is_error = child.exit != Exit::Unknown && !child.exit.is_program_error();
         if child.permanent_command.is_some() && is_error {
             if self.permanent_errors.len() == EXITS_MAX {
                 self.permanent_errors.remove(EXITS_MAX / 2);

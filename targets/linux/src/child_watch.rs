@@ -8,7 +8,7 @@
 
 use super::clock::open_process;
 use super::process_events::{ProcessEvent, ProcessEvents};
-use super::process_sockets::OwnSockets;
+use super::process_sockets::Sockets;
 use super::process_stat::ProcessStat;
 use super::sys;
 use checkers_core::history::model::Exit;
@@ -78,7 +78,8 @@ struct Watched {
     program: String,
     command: Option<CommandHash>,
     has_sockets: bool,
-    /// It identifies a server whose command line differs at each start.
+    /// It identifies a server whose command line differs at each start, and a worker that its
+    /// server has forked.
     listening_port: Option<u16>,
     /// Since it was found, or since it ended.
     scans: u64,
@@ -223,6 +224,7 @@ impl State {
                     (it.program, it.status) =
                         (program_name(process).unwrap_or_else(by_origin), None);
                     (it.command, it.listening_port) = (command_hash(process), None);
+                    it.has_sockets = false;
                 }
                 ProcessEvent::Exit { process, status } => {
                     self.processes.entry(process).and_modify(|it| it.status = Some(status));
@@ -329,18 +331,31 @@ impl Watched {
     }
 
     fn identify(&mut self, id: i32) {
+        let had_command = self.command.is_some();
         self.command = command_hash(id).or(self.command);
-        let is_wanted = self.command.is_some()
-            && self.listening_port.is_none()
-            && self.scans < SCANS_WITH_SOCKETS;
-        if let Some(sockets) = is_wanted.then(|| OwnSockets::of(id)).flatten() {
+        // Until it executed a program, any child of a server looked like a worker.
+        if self.command.is_some() && !had_command {
+            (self.has_sockets, self.listening_port) = (false, None);
+        }
+        if self.listening_port.is_some() || self.scans >= SCANS_WITH_SOCKETS {
+            return;
+        }
+        if self.command.is_none() {
+            // A worker has its server's listener from the start, so later scans need not look.
+            let inherited = (self.scans < SCANS_OF_NEW_PROCESS).then(|| Sockets::inherited_by(id));
+            self.listening_port = inherited.flatten().and_then(|it| it.listening_port());
+            self.has_sockets = self.listening_port.is_some();
+        } else if let Some(sockets) = Sockets::opened_by(id) {
             (self.has_sockets, self.listening_port) = (true, sockets.listening_port());
         }
     }
 
     /// What stays the same when it is started again.
     fn identities(&self) -> impl Iterator<Item = CommandHash> {
-        self.command.into_iter().chain(self.listening_port.map(CommandHash::from))
+        // A worker's successful exit says nothing about its server.
+        let of_worker = CommandHash::from(self.command.is_none()) << u16::BITS;
+        let port = self.listening_port.map(|port| CommandHash::from(port) | of_worker);
+        self.command.into_iter().chain(port)
     }
 
     fn note_end(&mut self) {

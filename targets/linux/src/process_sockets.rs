@@ -7,18 +7,31 @@ use std::fs;
 /// The state of a listening socket in `/proc/net/tcp`.
 const LISTENING: &str = "0A";
 
-/// The inodes of the sockets that a process holds and has not inherited from its parent.
+/// The inodes of some of the sockets that a process holds.
 #[derive(Debug)]
-pub(crate) struct OwnSockets {
+pub(crate) struct Sockets {
     process: i32,
     inodes: BTreeSet<u64>,
 }
 
-impl OwnSockets {
-    /// Nothing if it has none, or may not be inspected.
-    pub(crate) fn of(process: i32) -> Option<Self> {
+impl Sockets {
+    /// Those that it does not share with its parent. Nothing if it has none, or may not be
+    /// inspected.
+    pub(crate) fn opened_by(process: i32) -> Option<Self> {
+        Self::select(process, |held, of_parent| held - of_parent)
+    }
+
+    /// The others.
+    pub(crate) fn inherited_by(process: i32) -> Option<Self> {
+        Self::select(process, |held, of_parent| held & of_parent)
+    }
+
+    fn select(
+        process: i32,
+        choose: fn(&BTreeSet<u64>, &BTreeSet<u64>) -> BTreeSet<u64>,
+    ) -> Option<Self> {
         let held = Some(socket_inodes(process)).filter(|inodes| !inodes.is_empty())?;
-        let inodes = &held - &socket_inodes(ProcessStat::of(process)?.parent);
+        let inodes = choose(&held, &socket_inodes(ProcessStat::of(process)?.parent));
         (!inodes.is_empty()).then_some(Self { process, inodes })
     }
 

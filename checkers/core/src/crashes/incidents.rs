@@ -4,10 +4,10 @@ use super::rules::{
     DISK_GRACE_NS, Facts, FailureKind, PROBE_GRACE_S, RULES, Ruling, SUPERVISED_GRACE_NS,
 };
 use super::{DiskEffect, DiskFault, LoggedPanic, StopsOnSkew};
-use crate::history::History;
 use crate::history::fault_action::FaultKind;
 use crate::history::model::{Effect, Exit, FaultSpan, ProcessExit, RunModel, adapter};
 use crate::history::notes::NOTE_DELAY_NS;
+use crate::history::{EventType, History};
 use crate::service::Record;
 use crate::service::supervision::Supervised;
 use std::collections::{BTreeMap, BTreeSet};
@@ -17,6 +17,9 @@ const EXIT_DELAY_NS: u64 = 5_000_000_000;
 
 /// The longest that a restarted process is watched for its next failure.
 const WATCH_NS_MAX: u64 = 30_000_000_000;
+
+/// How long a worker may keep failing while its system has not come back from a fault.
+const OUTAGE_NS_MAX: u64 = 30_000_000_000;
 
 /// An exit, or a failure in the log of a process that lived on.
 #[derive(Debug)]
@@ -39,7 +42,7 @@ pub fn incidents<'a>(history: &'a History, disk_faults: &[DiskFault]) -> Vec<Inc
     let supervised = Supervised::all_in(history).last().map(|(_, it)| it).unwrap_or_default();
     let stops_on_skew = StopsOnSkew::all_in(history).next().is_some();
     let context = Context { model: history.model(), disk_faults, supervised, stops_on_skew };
-    let mut all = context.exits();
+    let mut all = context.exits(history);
     let mut child_errors = ErrorCounts::default();
     for (index, LoggedPanic { node, time_ns, lines, kind }) in LoggedPanic::all_in(history) {
         if kind.is_none() && adapter::was_handled(&lines) {
@@ -136,6 +139,17 @@ impl ErrorCounts {
     }
 }
 
+/// Whether a node without clients has exited while no operation has succeeded since the last fault.
+fn is_worker_in_outage(history: &History, exit: &ProcessExit) -> bool {
+    let ends = history.model().faults.iter().filter_map(|it| it.ended);
+    let Some(healed) = ends.filter(|at| *at < exit.at).max() else { return false };
+    let since_heal = history.events().get(healed.index..exit.at.index).unwrap_or_default();
+    exit.at.time_ns.saturating_sub(healed.time_ns) <= OUTAGE_NS_MAX
+        && since_heal.iter().any(|it| it.kind == EventType::Invoke)
+        && since_heal.iter().all(|it| it.kind != EventType::Ok)
+        && history.last_success_on(&exit.node).is_none()
+}
+
 fn look_up(facts: &Facts) -> Ruling {
     RULES.iter().find(|rule| (rule.applies)(facts)).map_or(Ruling::Warning, |rule| rule.ruling)
 }
@@ -155,7 +169,7 @@ struct Context<'a, 'b> {
 }
 
 impl<'a> Context<'a, '_> {
-    fn exits(&self) -> Vec<Incident<'a>> {
+    fn exits(&self, history: &History) -> Vec<Incident<'a>> {
         let faults = &self.model.faults;
         let (mut lost, mut late_stops, mut errors) =
             (BTreeSet::new(), BTreeSet::new(), ErrorCounts::default());
@@ -172,11 +186,15 @@ impl<'a> Context<'a, '_> {
             // Only the process that saw the error may stop after its disk is healed.
             let has_faulty_disk = disks.clone().any(is_active)
                 || disks.any(|(it, _)| late_stops.insert((it.id, node)));
+            let awaits_system = is_worker_in_outage(history, exit);
             let errors_since_heal = match exit.exit {
                 Exit::Code(0) => 0,
+                _ if awaits_system => 0,
                 _ => errors.add(self.model, node.clone(), exit.at.time_ns),
             };
+            let common = self.facts(node, time_ns);
             let ruling = look_up(&Facts {
+                is_hindered_by_fault: common.is_hindered_by_fault || awaits_system,
                 exit: Some(exit.exit),
                 is_unreachable: lost.contains(node)
                     || super::failed_restarts(self.model)
@@ -192,7 +210,7 @@ impl<'a> Context<'a, '_> {
                 has_damaged_data,
                 has_io_errors: has_faulty_disk,
                 errors_since_heal,
-                ..self.facts(node, time_ns)
+                ..common
             });
             let (index, node, log) = (exit.at.index, node.clone(), exit.log.clone());
             let exit = Some(exit);

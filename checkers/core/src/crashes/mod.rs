@@ -216,7 +216,8 @@ impl Finding {
         let what = match exit {
             Some(exit) => format!("died{when}: {}", quoted(&exit.describe(), LINE_CHARS_MAX)),
             None if *is_child_exit => {
-                format!("is in a crash loop{when}: {}", quoted(&log.concat(), LINE_CHARS_MAX))
+                let exit = quoted(&log.concat(), LINE_CHARS_MAX);
+                format!("is in a crash loop{when}: {exit} (if by design, use ignore-panic)")
             }
             None => format!("reported a failure{when}"),
         };
@@ -365,6 +366,27 @@ mod tests {
             let until_s = super::watched_until_ns(&run.history).div_ceil(1_000_000_000);
             let verdict = check("db", &run.history, &[]).verdict.word();
             assert_eq!((until_s, verdict), (watched_until_s, expected), "{second}");
+        }
+    }
+
+    #[test]
+    fn a_worker_may_keep_exiting_only_while_its_system_comes_back() {
+        for (is_serving, last_exit_s, expected) in
+            [(false, 18, "valid"), (true, 18, "invalid"), (false, 40, "invalid")]
+        {
+            let mut run = Builder::default();
+            run.record(&Supervised { nodes: ["worker".to_owned()].into(), ..Default::default() });
+            run.fault(1, FaultStep::Asked);
+            run.fault(1, FaultStep::Healed);
+            for second in 1..=last_exit_s {
+                run.at_ms(second * 1000);
+                match is_serving {
+                    true => run.ok("db", "read", 0, "null", "1"),
+                    false => run.refuse("db", "read", "answered 503"),
+                }
+                run.note(&Note::Died { node: "worker".to_owned(), how: "exit code 1".to_owned() });
+            }
+            assert_eq!(check("db", &run.history, &[]).verdict.word(), expected, "{last_exit_s}");
         }
     }
 

@@ -22,6 +22,10 @@ const PAUSE_NS: u64 = 100_000_000;
 /// deadline.
 const SWEEPS_MIN: u32 = 3;
 
+/// A run with an opening waits so long for a node that does not serve yet, before it takes that node
+/// for a standby. Hunts cannot afford it.
+const WARM_UP_MAX: Duration = Duration::from_secs(5);
+
 /// No workload reaches this key, so a probe that arrives late changes nothing that is checked.
 const UNUSED_KEY: i64 = 999_999;
 
@@ -150,7 +154,12 @@ impl<'a> RollCaller<'a> {
                 result.missing_node(baseline, excused).is_none()
             }
             // Standbys never serve. Two sweeps that agree rule out a failover during one.
-            None => result.errors.is_empty() || !earlier.is_empty() && earlier == result.serving,
+            None => {
+                let may_warm_up =
+                    self.case.spec.opening && Duration::from_nanos(result.waited_ns) < WARM_UP_MAX;
+                result.errors.is_empty()
+                    || !may_warm_up && !earlier.is_empty() && earlier == result.serving
+            }
         };
         is_settled || is_late
     }

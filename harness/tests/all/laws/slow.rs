@@ -78,6 +78,7 @@ fn bugs_that_leave_no_evidence_by_chance_do_not_pass() {
         ),
         (REGISTERS, "handled", "audit restart", 0, "0 crashes"),
         (REGISTERS, "flaps", "wait 2s; kill n3 for 100ms; wait 25s", 1, "should serve"),
+        (REGISTERS, "slow", "wait 2s; kill n3 for 100ms; wait 2s", 1, "ms before"),
         (REGISTERS, "drops", "wait 2s; kill n3 for 100ms; wait 2s", 1, "should serve"),
         (REGISTERS, "thread", "audit restart", 1, "ZeroDivisionError"),
         (REGISTERS, "timer", "audit restart; audit quiet", 1, "acknowledged writes are missing"),
@@ -340,6 +341,31 @@ fn a_server_is_known_by_its_port_and_a_helper_by_its_lack_of_sockets() {
         let said = run(&store, "run --scenario 'wait 2s; kill db-3 for 100ms; wait 3s; end'");
         assert!(said.0 == result.0 && said.1.contains(result.1), "{script}: {said:?}");
     }
+}
+
+#[test]
+fn a_node_that_warms_up_is_no_standby() {
+    let Some(directory) = describe(REGISTERS, "warms-up") else { return };
+    let flags = "--opening --faults kill --time 6s --check durability=false";
+    let said = run(&directory, &format!("run {flags} --check recover-within=3s"));
+    assert!(said.0 == 1 && said.1.contains("recovery"), "{said:?}");
+}
+
+#[test]
+fn a_forked_worker_that_keeps_dying_of_any_signal_is_in_a_crash_loop() {
+    // After a restart, each worker of this server ends after two seconds.
+    const PREFORK: &str = "import os, runpy, signal, socket, sys, threading\ndel sys.argv[0]\n\
+        is_restarted = os.path.exists(sys.argv[2] + '/keys')\n\
+        listener = socket.create_server((sys.argv[3], 8080))\n\
+        socket.create_server = lambda _: listener\n\
+        while os.fork(): os.wait()\n\
+        if is_restarted: threading.Timer(2, signal.raise_signal, [signal.SIGALRM]).start()\n\
+        runpy.run_path(sys.argv[0], run_name='__main__')";
+    let Some(store) = describe_role(REGISTERS) else { return };
+    fs::write(store.path().join("prefork.py"), PREFORK).unwrap();
+    edit(&store, "-S latent.py", "-S prefork.py latent.py");
+    let said = run(&store, "run --scenario 'wait 2s; kill db-3 for 100ms; wait 3s; end'");
+    assert!(said.0 == 1 && said.1.contains("died of signal 14"), "{said:?}");
 }
 
 #[test]

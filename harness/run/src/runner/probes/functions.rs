@@ -39,6 +39,11 @@ const PREPARED_KEYS_MAX: usize = 2;
 const MAIN_PHASES_PER_SPAN: u64 = 20;
 const SPAN_NS_MAX: u64 = 2_000_000_000;
 
+/// After failures for this long, a node may be up and down in long cycles. Its next window then
+/// lasts for a share of the deadline.
+const LASTING_FAILURE_NS: u64 = 1_000_000_000;
+const LONG_SPANS_PER_DEADLINE: u64 = 3;
+
 /// One capability, and the operations that test it in turn. Without any, the workload resumes.
 struct Subject {
     availability: Availability,
@@ -73,6 +78,8 @@ pub(super) struct FunctionProbes {
     missed_since_ns: Option<u64>,
     patience_ns: u64,
     op_timeout_ns: u64,
+    /// Whether latencies and long windows count. Bundled systems have the check of liveness.
+    is_users_system: bool,
     pub(super) unconfirmed: Vec<Availability>,
     pub(super) uncompared: BTreeSet<String>,
 }
@@ -134,16 +141,21 @@ impl FunctionProbes {
                 ));
             }
         }
-        // What concerns a whole node is tested with its first function only.
-        if let Some(first) = subjects.iter_mut().find(|it| it.baseline.is_some())
-            && let Some(file) = case.system.configuration.map(|it| &it.description)
-        {
+        if let Some(file) = case.system.configuration.map(|it| &it.description) {
             let start_ns = |phase| history.model().phase_start(phase).map_or(0, |at| at.time_ns);
             let main_ns = start_ns(Phase::Heal).saturating_sub(start_ns(Phase::Main));
-            first.span_ns = SPAN_NS_MAX.min(main_ns / MAIN_PHASES_PER_SPAN);
+            // What concerns a whole node is tested with one read and one write only.
+            for is_read in [true, false] {
+                let mut compared = subjects.iter_mut().filter(|it| it.baseline.is_some());
+                if let Some(first) = compared.find(|it| it.is_read == is_read) {
+                    first.span_ns = SPAN_NS_MAX.min(main_ns / MAIN_PHASES_PER_SPAN);
+                }
+            }
             // The baseline does not show how long a client program takes to start.
-            first.reconnects = !first.examples.is_empty()
-                && file.driver().is_ok_and(|driver| !driver.starts_processes());
+            if let Some(first) = subjects.iter_mut().find(|it| it.baseline.is_some()) {
+                first.reconnects = !first.examples.is_empty()
+                    && file.driver().is_ok_and(|driver| !driver.starts_processes());
+            }
         }
         let nodes = crate::verdict::recovery::final_servers(case, history);
         Self {
@@ -159,6 +171,7 @@ impl FunctionProbes {
             missed_since_ns: None,
             unconfirmed: Vec::new(),
             uncompared,
+            is_users_system: case.system.configuration.is_some(),
             op_timeout_ns: case.spec.op_timeout.as_nanos() as u64,
             patience_ns: 1_000_000_000
                 * MISSES_MAX.checked_div(case.rate_per_s().into()).unwrap_or(0).max(1),
@@ -173,13 +186,16 @@ impl FunctionProbes {
     ) -> Progress {
         let is_exhausted = finished.as_ref().is_some_and(|sweep| sweep.outcomes.is_empty());
         let has_failed = finished.is_some_and(|sweep| {
+            let latency_ns = now_ns.saturating_sub(sweep.start_ns);
+            let mut has_connected = false;
             // A login that is slow on a busy machine is not a node that drops connections.
             if let Some(subject) = self.subjects.front_mut() {
-                subject.reconnects &=
-                    now_ns.saturating_sub(sweep.start_ns) < self.op_timeout_ns / 2;
+                has_connected = subject.reconnects;
+                subject.reconnects &= latency_ns < self.op_timeout_ns / 4;
             }
             if self.attempt.is_empty() {
-                return self.observe(&sweep);
+                let is_timed = self.is_users_system && !has_connected && sweep.probe.is_some();
+                return self.observe(&sweep, is_timed.then_some(latency_ns));
             }
             self.observe_preparation(&sweep);
             false
@@ -228,7 +244,10 @@ impl FunctionProbes {
                 * (rounds + 1).saturating_sub(rounds_min).min(10)
                 * u64::from(has_ended_round);
             // Repeated windows last twice as long, however many attempts they have.
-            let span_ns = subject.span_ns * (1 + u64::from(availability.failures > 0));
+            let mut span_ns = subject.span_ns * (1 + u64::from(availability.failures > 0));
+            if self.is_users_system && availability.failed_for_ns() >= LASTING_FAILURE_NS {
+                span_ns = span_ns.max(self.deadline.as_nanos() as u64 / LONG_SPANS_PER_DEADLINE);
+            }
             let spacing_ns =
                 self.window.filter(|_| begins_attempt).map_or(0, |it| span_ns / it.attempts());
             scheduler.sweep = Some(Sweep {
@@ -255,7 +274,7 @@ impl FunctionProbes {
     }
 
     /// Returns whether the current node has failed its attempt or its window.
-    fn observe(&mut self, sweep: &Sweep) -> bool {
+    fn observe(&mut self, sweep: &Sweep, latency_ns: Option<u64>) -> bool {
         let has_preparation_failed = std::mem::take(&mut self.has_preparation_failed);
         let is_read_stale =
             std::mem::take(&mut self.has_read_other_value) && !has_preparation_failed;
@@ -276,6 +295,16 @@ impl FunctionProbes {
                     && (is_missing_key(error) || ErrorKind::of(error) == ErrorKind::Mismatch)
         };
         let mut error = match outcome {
+            // A list or a set has grown since the baseline, and takes longer to read.
+            Outcome::Ok(Datum::Nil | Datum::Int(_) | Datum::Pair(..)) => {
+                let (baseline, timeout_ns) = (subject.baseline, self.op_timeout_ns);
+                let slow =
+                    baseline.zip(latency_ns).filter(|(it, ns)| it.is_too_slow(*ns, timeout_ns));
+                slow.map(|(baseline, ns)| {
+                    let [now, before] = [ns, baseline.latency_ns].map(|ns| ns.div_ceil(1_000_000));
+                    format!("it took {now} ms, against {before} ms before")
+                })
+            }
             Outcome::Ok(_) => None,
             Outcome::Fail(error) if is_answer(error) => None,
             Outcome::Fail(error) | Outcome::Info(error) => Some(error.to_string()),

@@ -254,6 +254,18 @@ mod tests {
     }
 
     #[test]
+    fn an_exception_group_counts_like_any_exception() {
+        let group = "  + Exception Group Traceback (most recent call last):\n  \
+                     |   File \"kv.py\", line 7, in run\n  | ExceptionGroup: x (1 sub-exception)\n  \
+                     +-+---- 1 ----\n    | KeyError: 1\n    +-------";
+        assert_eq!(
+            kinds(&format!("Exception in thread Thread-1:\n{group}")),
+            [FailureKind::Uncaught]
+        );
+        assert_eq!(kinds(&format!("retrying\n{group}")), []);
+    }
+
+    #[test]
     fn a_report_reads_the_same_behind_a_prefix() {
         let python =
             "Traceback (most recent call last):\n  File \"kv.py\", line 7, in run\nKeyError: 1";

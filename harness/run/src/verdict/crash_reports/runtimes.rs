@@ -49,7 +49,7 @@ const STARTS: &[(&str, Option<FailureKind>, ReadLine)] = &[
         python,
     ),
     (r"^Fatal Python error: ", Some(Assertion), single_line),
-    (r"^Traceback \(most recent call last\)", None, python),
+    (r"^(  \+ Exception Group )?Traceback \(most recent call last\)", None, python),
     (r"^    at .*:\d+:\d+\)?( \{)?$", None, node),
     (r"^\(Use `node --trace-uncaught ", None, node),
     (r"^FATAL ERROR: .* JavaScript heap out of memory$", Some(Assertion), single_line),
@@ -203,6 +203,8 @@ pub(super) fn is_python_thread(line: &str) -> bool {
 /// Python prints the innermost frame last, and then the message. A traceback begins at the frame
 /// that has caught its exception.
 fn python(report: &mut CrashReport, line: &str) -> Part {
+    // The traceback of an exception group has a margin.
+    let line = line.strip_prefix("  | ").unwrap_or(line);
     // A future that was given an exception has no traceback, but names its task.
     report.needs_stack = report.lines.len() == 1;
     report.awaits_exception = is_python_thread(&report.lines[0]);

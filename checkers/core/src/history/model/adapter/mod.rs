@@ -109,12 +109,14 @@ pub fn was_handled(lines: &[String]) -> bool {
 }
 
 /// Whether the lines of a crash report name `ECONNRESET` or `EPIPE`, by their symbols or by the
-/// descriptions of strerror(3), which runtimes copy.
+/// descriptions of strerror(3), which runtimes copy, or Python's errors for a closed connection.
+/// The general errors for the end of a file do not count, since a torn file causes them too.
 pub fn reports_hang_up(lines: &[String]) -> bool {
     let Some(message) = lines.last() else { return false };
     let names = ["ECONNRESET", "EPIPE", "ConnectionReset", "BrokenPipe"];
     let descriptions = ["Connection reset", "connection reset", "Broken pipe", "broken pipe"];
-    names.into_iter().chain(descriptions).any(|error| {
+    let closed = ["IncompleteReadError", "RemoteDisconnected"];
+    names.into_iter().chain(descriptions).chain(closed).any(|error| {
         let is_whole = |(at, _): (usize, &str)| {
             !message[at + error.len()..].starts_with(|next: char| next.is_ascii_lowercase())
         };
