@@ -125,8 +125,8 @@ async fn find_false_failure(
 ) -> Option<usize> {
     let (interface, proxy) = (workload.0, SocketAddr::from(([127, 0, 0, 2], server.port())));
     let (mut direct, mut has_seen_lost_response) = (new_client(system, interface, server), false);
+    let unchanged = observe(&mut direct, workload, keys.next().unwrap(), async {}).await;
     for bytes in 0.. {
-        let unchanged = observe(&mut direct, workload, keys.next().unwrap(), async {}).await;
         let (key, mut outcome) = (keys.next().unwrap(), None);
         let send = async {
             let cut = tokio::spawn(forward(TcpListener::bind(proxy).await.unwrap(), server, bytes));
@@ -150,7 +150,7 @@ async fn find_false_failure(
         // Otherwise the first account would run out of money.
         if interface == Interface::Bank && is_applied {
             let back = operation(interface, ("transfer", r#"{"from":1,"to":0,"amount":1}"#), 0);
-            direct.invoke(NODE, &back).await;
+            assert!(matches!(direct.invoke(NODE, &back).await, Outcome::Ok(_)));
         }
     }
     None

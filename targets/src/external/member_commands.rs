@@ -2,7 +2,8 @@
 
 use super::member_state::MemberState;
 use super::membership::{MemberStep, Membership};
-use super::operator::{Operator, StepError, shown};
+use super::operator::{Operator, StepError};
+use super::steps::shown;
 use super::steps::{Step, Timeout};
 use regex::{Regex, RegexBuilder};
 use std::collections::BTreeSet;

@@ -5,7 +5,7 @@
 //!   clients       a driver for each client protocol, and the table of them
 //!   roles         the kinds of nodes                 steps         set-up, leader probe, faults
 //!   operator      runs those steps                   leader        follows who leads
-//!   lifecycle     repeats those of a start           saving        what they save
+//!   saving        what they save
 //!   supervisor    several processes on one node      user_workload operations of the user's own
 //!   launch        a node's command                   start         when a node is ready
 //!   template      places that are filled in          seat          what they stand for at a node
@@ -31,7 +31,6 @@ mod effects;
 mod file;
 pub mod greeting;
 mod leader;
-mod lifecycle;
 mod member_commands;
 mod member_state;
 mod membership;

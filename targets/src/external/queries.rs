@@ -2,8 +2,9 @@
 
 use super::conditions::{accidental_match, is_false_condition};
 use super::effects::Effects;
-use super::operator::{Operator, StepError, masked_result, shown};
+use super::operator::{Operator, StepError, masked_result};
 use super::pages;
+use super::steps::shown;
 use super::steps::{Step, Timeout};
 use checkers_core::service::listing::parse_line;
 use std::collections::BTreeSet;

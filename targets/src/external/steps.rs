@@ -279,3 +279,13 @@ impl<'de> Visitor<'de> for StepsVisitor {
         Ok(Vec::<Element>::deserialize(list)?.into_iter().flat_map(|element| element.0).collect())
     }
 }
+
+/// A step on one line, with its placeholders.
+pub(super) fn shown(step: &Step) -> String {
+    let text = match &step.run {
+        Some(Command::Text(text)) => text.clone(),
+        Some(Command::Words(words)) => words.join(" "),
+        None => step.request.clone().unwrap_or_default(),
+    };
+    text.split_whitespace().collect::<Vec<_>>().join(" ")
+}

@@ -22,8 +22,8 @@ const PAUSE_NS: u64 = 100_000_000;
 /// deadline.
 const SWEEPS_MIN: u32 = 3;
 
-/// A run with an opening waits so long for a node that does not serve yet, before it takes that node
-/// for a standby. Hunts cannot afford it.
+/// A run with an opening waits so long for a node that does not serve yet, before it takes that
+/// node for a standby. Hunts cannot afford it.
 const WARM_UP_MAX: Duration = Duration::from_secs(5);
 
 /// No workload reaches this key, so a probe that arrives late changes nothing that is checked.

@@ -178,16 +178,9 @@ impl ClientConfig {
             .is_some_and(|it| !it.then.is_empty() || it.again.is_some() || it.needs_version())
     }
 
-    /// The names of `{saved:NAME}` that steps have to save for it.
-    #[doc(hidden)]
-    pub fn values_needed_from_steps(&self) -> Vec<String> {
-        let of_keys = self.values.iter().flat_map(|(key, value)| match &**key {
-            "login" => super::http::unsaved_names_of_login(value),
-            _ => Vec::from_iter(
-                targets_core::saved_values::names_in(&value.to_string()).map(str::to_owned),
-            ),
-        });
-        of_keys.chain(self.requests.values().flat_map(Operation::unsaved_names)).collect()
+    /// The keys that are not operations, with their values.
+    pub(super) fn settings(&self) -> impl Iterator<Item = (&'static str, &Value)> {
+        self.values.iter().map(|(key, value)| (*key, value))
     }
 
     /// The values of the keys that are declared as secret.

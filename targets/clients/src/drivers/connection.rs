@@ -19,6 +19,12 @@ pub(super) const LOGIN_REFUSED: &str = checkers_core::logins::REFUSED;
 /// The same if the login has succeeded, and the server refuses what the client then needs.
 pub(super) const SET_UP_REFUSED: &str = "the server refuses the client's set-up: ";
 
+/// The error of an operation whose SQL the user's tables need, and do not have.
+#[cfg(any(feature = "mysql", feature = "postgres"))]
+pub(super) fn lacks_statement(name: &str) -> String {
+    format!("{SET_UP_REFUSED}no `{name}` in [client.statements]")
+}
+
 /// The error text for credentials that a node rejects. A run then stops waiting for that node.
 pub fn login_refused(reason: &str) -> String {
     format!("{LOGIN_REFUSED}{reason}")

@@ -2,7 +2,7 @@
 
 use super::SystemFile;
 use super::start_order::SETUP;
-use crate::external::steps::{ClusterSteps, Step};
+use crate::external::steps::{ClusterSteps, Step, shown};
 use serde::Serialize;
 use std::collections::BTreeSet;
 use targets_clients::drivers::ConfigError;
@@ -64,7 +64,7 @@ fn missing_value(step: &Step, saved: &BTreeSet<String>) -> Option<String> {
 }
 
 fn cycle(step: &Step, name: &str) -> ConfigError {
-    let step = crate::external::operator::shown(step);
+    let step = shown(step);
     format!("the steps wait for each other: `{step}` needs {{saved:{name}}}, which is saved only after it").into()
 }
 

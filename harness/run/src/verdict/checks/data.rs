@@ -40,7 +40,10 @@ pub(super) fn judge_workload(
         let is_violated =
             |result: &&mut Judgement| matches!(result.verdict, Verdict::Invalid { .. });
         if let Some(violated) = results.iter_mut().find(is_violated) {
-            let held = super::weaker_claims::strongest_that_held(run, with_budget);
+            let held =
+                super::weaker_claims::strongest_that_held(run, with_budget, |claims, budget| {
+                    judge_model(run.history, claims, "", budget)
+                });
             violated.figures.extend(held.map(|claim| (HELD_FIGURE.to_owned(), claim)));
         }
     }

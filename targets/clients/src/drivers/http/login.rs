@@ -19,6 +19,7 @@ use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::fmt;
 use std::net::SocketAddr;
+use targets_core::saved_values::names_in;
 use targets_core::secrets::{mask_quoted, register_token};
 
 pub(super) const KEY: Key = Key::secret::<Settings>("login");
@@ -129,6 +130,16 @@ impl ClientConfig {
         self.has(KEY.name()) || self.get::<String>("http").is_some_and(|url| url.contains('@'))
     }
 
+    /// The names of `{saved:NAME}` that no request saves, so that steps have to.
+    #[doc(hidden)]
+    pub fn values_needed_from_steps(&self) -> Vec<String> {
+        let of_keys = self.settings().flat_map(|(key, value)| match key == KEY.name() {
+            true => unsaved_names(value),
+            false => names_in(&value.to_string()).map(str::to_owned).collect(),
+        });
+        of_keys.chain(self.operations().values().flat_map(Operation::unsaved_names)).collect()
+    }
+
     /// Gives a redacted table its login back, for the requests of steps.
     #[doc(hidden)]
     pub fn restore_login(&mut self, whole: &Self) {
@@ -139,14 +150,14 @@ impl ClientConfig {
 }
 
 /// The names of `{saved:NAME}` in `[client.login]` that none of its earlier requests saves.
-pub(in crate::drivers) fn unsaved_names(settings: &Value) -> Vec<String> {
+fn unsaved_names(settings: &Value) -> Vec<String> {
     let Ok(settings) = Settings::deserialize(settings) else { return Vec::new() };
     let (requests, session, _) = settings.into_parts();
     let (mut saved, mut unsaved) = (Vec::new(), Vec::new());
     let parts = requests.iter().map(|it| (json!([it.send, it.body, it.headers]), Some(&it.saves)));
     for (texts, saves) in parts.chain([(json!(session), None)]) {
         let texts = texts.to_string();
-        let names = targets_core::saved_values::names_in(&texts);
+        let names = names_in(&texts);
         unsaved.extend(names.filter(|name| !saved.contains(name)).map(str::to_owned));
         saved.extend(saves.into_iter().flat_map(BTreeMap::keys).map(String::as_str));
     }

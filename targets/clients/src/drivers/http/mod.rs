@@ -30,7 +30,6 @@ pub use conditions::IGNORES_IF_NONE_MATCH;
 pub use exchange::BODY_BYTES_MAX;
 pub(super) use headers::is_public as is_public_header;
 pub use headers::{StorableHeaders, storable_headers};
-pub(super) use login::unsaved_names as unsaved_names_of_login;
 pub use readiness::{HttpProbe, Page};
 
 use super::address::NodeUrl;

@@ -1,6 +1,7 @@
 //! A client with one connection to each node. Nothing is sent twice, and no other node is asked.
 
 use super::super::address::NodeUrl;
+use super::super::connection::lacks_statement;
 use super::super::sql::replacements::Replacements;
 use super::super::sql::statements::Sql;
 use super::super::sql::transaction::Variety;
@@ -142,8 +143,8 @@ impl Client for MysqlClient {
         let Some(request) = TypedRequest::of(self.plan.interface, op) else {
             return Outcome::Fail("unsupported operation".into());
         };
-        if let Some(why) = self.plan.variety.sql.refusal_of(&request) {
-            return Outcome::Fail(why.into());
+        if let Some(name) = self.plan.variety.sql.missing_statement(&request) {
+            return Outcome::Fail(lacks_statement(name).into());
         }
         // A session that is dropped takes its transaction with it.
         let done = timeout_at(deadline, session.carry_out(&self.plan.variety, &request))

@@ -4,6 +4,7 @@
 //! operation. Nothing is sent twice, and nobody else is asked: a driver that helps itself hides
 //! what is on trial.
 
+use super::super::connection::lacks_statement;
 use super::super::sql::replacements::Replacements;
 use super::super::sql::statements::Sql;
 use super::super::sql::transaction::Variety;
@@ -96,8 +97,8 @@ impl Client for PostgresClient {
         let Some(request) = TypedRequest::of(self.plan.interface, op) else {
             return Outcome::Fail("unsupported operation".into());
         };
-        if let Some(why) = self.plan.variety.sql.refusal_of(&request) {
-            return Outcome::Fail(why.into());
+        if let Some(name) = self.plan.variety.sql.missing_statement(&request) {
+            return Outcome::Fail(lacks_statement(name).into());
         }
         let deadline = Instant::now() + self.options.op_timeout;
         let session = match self.connected(node, deadline, true).await {

@@ -1,6 +1,5 @@
 //! The text of statements. Nothing but numbers and quoted saved values is ever put into one. Pure.
 
-use super::super::connection::SET_UP_REFUSED;
 use super::super::typed_request::TypedRequest;
 use super::forms::{INDEXES, SqlForms, TABLES};
 use super::replacements::Replacements;
@@ -61,8 +60,8 @@ impl Sql {
         Self { dialect, has_own_tables: replacements.has_own_tables(), replacements }
     }
 
-    /// Why a request is not sent, if it needs a statement that the user's tables do not have.
-    pub(in super::super) fn refusal_of(&self, request: &TypedRequest) -> Option<String> {
+    /// A statement that a request needs, and that the user's tables do not have.
+    pub(in super::super) fn missing_statement(&self, request: &TypedRequest) -> Option<&str> {
         let (TypedRequest::Plain(request), true) = (request, self.has_own_tables) else {
             return None;
         };
@@ -79,8 +78,7 @@ impl Sql {
             Request::Bank(_) => vec!["read-balances"],
             _ => Vec::new(),
         };
-        let name = needed.into_iter().find(|name| self.replacements.lacks(name))?;
-        Some(format!("{SET_UP_REFUSED}[client.statements] has tables of its own, but no `{name}`"))
+        needed.into_iter().find(|name| self.replacements.lacks(name))
     }
 
     /// Whether the built-in tables are needed, and nobody else creates them.

@@ -1,12 +1,14 @@
 //! Runs the commands and requests of a system's file on the nodes of a running cluster: set-up,
 //! readiness, teardown, leader probes and faults.
 
+mod lifecycle;
+
 use super::SystemConfig;
 use super::conditions::{MISMATCH, inequality};
-use super::lifecycle::BackgroundJobs;
 use super::member_state::MemberState;
 use super::membership::Membership;
-use super::steps::{RequestLine, Step, Timeout};
+use super::steps::{RequestLine, Step, Timeout, shown};
+use lifecycle::BackgroundJobs;
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::io::Write;
 use std::net::SocketAddr;
@@ -57,7 +59,7 @@ pub struct Operator {
     pub(super) members: Mutex<MemberState>,
     /// The contents of `{shared}`, if the nodes have copies.
     shared_archive: Mutex<String>,
-    pub(super) background: Mutex<BackgroundJobs>,
+    background: Mutex<BackgroundJobs>,
 }
 
 impl Operator {
@@ -434,14 +436,4 @@ pub(super) fn masked_result(
         Ok(()) => Ok(output),
         Err(why) => Err(StepError { step: shown(step), node, why: mask_quoted(&why), output }),
     }
-}
-
-/// A step on one line, with its placeholders.
-pub(super) fn shown(step: &Step) -> String {
-    let text = match &step.run {
-        Some(Command::Text(text)) => text.clone(),
-        Some(Command::Words(words)) => words.join(" "),
-        None => step.request.clone().unwrap_or_default(),
-    };
-    text.split_whitespace().collect::<Vec<_>>().join(" ")
 }

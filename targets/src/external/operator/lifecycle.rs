@@ -9,8 +9,8 @@
 //! in the background. Only the start of a run gives up on them: after a fault they go on, and the
 //! check of recovery decides how long a node may take.
 
-use super::operator::{Operator, StepError};
-use super::steps::{Step, Timeout};
+use super::{Operator, StepError};
+use crate::external::steps::{Step, Timeout};
 use std::collections::BTreeMap;
 use std::sync::{Arc, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
