@@ -29,7 +29,7 @@ const FILES: &[(&str, &str)] = embedded! {
     "field/nomad/variables.toml" "field/nomad/server.hcl"
     "field/openldap/directory.toml" "field/openldap/database.conf" "field/openldap/ldap_client.py"
     "field/openldap/single.conf" "field/openldap/suffix.ldif"
-    "field/ovsdb/ovsdb.toml" "field/ovsdb/client.py" "field/ovsdb/kv.ovsschema"
+    "field/ovsdb/ovsdb.toml" "field/ovsdb/ovsdb_client.py" "field/ovsdb/kv.ovsschema"
     "field/ovsdb/start.sh"
     "field/vault/raft.toml" "field/vault/raft.hcl"
     "galera/isolated.toml" "galera/client.py" "galera/node.sh"
