@@ -212,6 +212,19 @@ fn an_opening_isolates_the_leader_until_another_has_led_for_a_second() {
 }
 
 #[test]
+fn an_opening_gives_followers_as_long_to_reconnect_as_their_restart_took() {
+    let mut adaptation = Adaptation::default();
+    adaptation.opening_ms = 3000;
+    let plan = vec![fault("power-all", 1000..1200), fault("partition-node", 2000..3000)];
+    let mut run = Run::adapted("mixed", plan, None, adaptation);
+    run.until(1100);
+    run.poll_after(3000);
+    run.until(MAIN_PHASE_MS);
+    let (healed, installed) = (run.steps(Step::Healed), run.steps(Step::Installed));
+    assert!(installed[1].0 >= healed[0].0 + 2900, "{healed:?} {installed:?}");
+}
+
+#[test]
 fn every_class_takes_effect_within_the_limit_however_slow_the_environment() {
     for seed in 0..60 {
         let mut stream = Seed(seed).stream("plan");

@@ -25,8 +25,10 @@ use targets_core::system::{ClientSeat, System};
 use test_support::prerequisite::{Prerequisite, require_command};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
+use tokio::sync::oneshot;
 
 const NODE: NodeId = NodeId(0);
+const BYTES_MAX: usize = 8192;
 
 /// The function and the argument of an operation. `K` in an argument stands for the key.
 type Call = (&'static str, &'static str);
@@ -59,11 +61,21 @@ fn operation(interface: Interface, (f, argument): Call, key: i64) -> Op {
 }
 
 /// Forwards so many bytes in both directions together. Then it stops listening, and returns when
-/// the server has dealt with what it got.
-async fn forward(listener: TcpListener, server: SocketAddr, mut bytes_left: usize) {
+/// the server has dealt with what it got. It also returns if the operation ends between two
+/// connections, as it may when the server has closed one.
+async fn forward(
+    listener: TcpListener,
+    server: SocketAddr,
+    mut bytes_left: usize,
+    mut has_ended: oneshot::Receiver<()>,
+) {
     let (mut request, mut response) = ([0; 4096], [0; 4096]);
     loop {
-        let (mut near, _) = listener.accept().await.unwrap();
+        let mut near = tokio::select! {
+            biased;
+            accepted = listener.accept() => accepted.unwrap().0,
+            _ = &mut has_ended => return,
+        };
         let mut far = TcpStream::connect(server).await.unwrap();
         [&near, &far].into_iter().for_each(|it| it.set_nodelay(true).unwrap());
         while bytes_left > 0 {
@@ -126,12 +138,14 @@ async fn find_false_failure(
     let (interface, proxy) = (workload.0, SocketAddr::from(([127, 0, 0, 2], server.port())));
     let (mut direct, mut has_seen_lost_response) = (new_client(system, interface, server), false);
     let unchanged = observe(&mut direct, workload, keys.next().unwrap(), async {}).await;
-    for bytes in 0.. {
+    for bytes in 0..BYTES_MAX {
         let (key, mut outcome) = (keys.next().unwrap(), None);
         let send = async {
-            let cut = tokio::spawn(forward(TcpListener::bind(proxy).await.unwrap(), server, bytes));
+            let (listener, (end, has_ended)) = (TcpListener::bind(proxy).await, oneshot::channel());
+            let cut = tokio::spawn(forward(listener.unwrap(), server, bytes, has_ended));
             let op = operation(interface, call, key);
             outcome = Some(new_client(system, interface, proxy).invoke(NODE, &op).await);
+            drop(end);
             if matches!(outcome, Some(Outcome::Ok(_))) {
                 cut.abort();
             }
@@ -144,7 +158,7 @@ async fn find_false_failure(
             Outcome::Info(_) => has_seen_lost_response |= is_applied,
             Outcome::Ok(_) => {
                 assert!(is_applied && has_seen_lost_response, "{call:?} after {bytes} bytes");
-                break;
+                return None;
             }
         }
         // Otherwise the first account would run out of money.
@@ -153,7 +167,7 @@ async fn find_false_failure(
             assert!(matches!(direct.invoke(NODE, &back).await, Outcome::Ok(_)));
         }
     }
-    None
+    panic!("{call:?} does not succeed within {BYTES_MAX} bytes")
 }
 
 /// Asserts whether the client of this file records any applied operation as `fail`.

@@ -293,6 +293,13 @@ pub(super) fn of_history(
     let what = "leader faults that hit a random node because no leader was known, and do not count \
                 as observed";
     found.note(Reason::MissedLeader, tally(what, &missed));
+    let has_isolated_leader = model.observed_faults().any(|it| it.name == "partition-leader");
+    let has_one_leader = model.leaders.windows(2).all(|pair| pair[0].node == pair[1].node);
+    let failover = "a failover, because no other node took over while the leader was isolated";
+    found.not_tested(
+        Reason::Other,
+        (case.spec.opening && has_isolated_leader && has_one_leader).then(|| failover.to_owned()),
+    );
     add_incidents(&mut found, case, history);
     let unconfirmed = Probes::all_in(history).flat_map(|(_, it)| it.unconfirmed);
     let functions = unconfirmed.filter_map(|it| match it.capability {

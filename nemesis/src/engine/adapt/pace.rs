@@ -95,6 +95,10 @@ impl Schedule {
         // A kind that has not had its turn begins after the main phase at the latest.
         let planned_ms = fault.planned.start_ms;
         let moved_ms = (planned_ms + self.delay_ms).min(planned_ms.max(settings.main_phase_ms));
-        moved_ms.max(rested_ms).max(deferred_ms)
+        // Followers reconnect some time after they are ready, and one that lags cannot take over.
+        let awaits_followers = fault.is_opening && class == Class::Partition;
+        let power = self.healed.get(&Class::Power).filter(|_| awaits_followers);
+        let rejoined_ms = power.map_or(0, |(healed_ms, healing_ms)| healed_ms + healing_ms);
+        moved_ms.max(rested_ms).max(deferred_ms).max(rejoined_ms)
     }
 }
