@@ -39,8 +39,6 @@ def answer(path):
         return 503, ""
     if bug == "warms-up" or is_warming_up and time.monotonic() < started + 2:
         return 503, ""
-    if bug == "slow":
-        time.sleep(0.4)
     if address != primary:
         return 307, ""
     if key == "all":
@@ -61,6 +59,8 @@ def serve(connection):
             path = request.split()[1]
             if bug == "hangs" and path.count("/") == 2:
                 continue
+            if bug == "slow":
+                time.sleep(0.4)
             with lock:
                 status, body = answer(path)
             headers = f"Location: http://{primary}:8080{path}\r\nContent-Length: {len(body)}"

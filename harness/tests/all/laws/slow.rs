@@ -346,7 +346,7 @@ fn a_server_is_known_by_its_port_and_a_helper_by_its_lack_of_sockets() {
 #[test]
 fn a_node_that_warms_up_is_no_standby() {
     let Some(directory) = describe(REGISTERS, "warms-up") else { return };
-    let flags = "--opening --faults kill --time 6s --check durability=false";
+    let flags = "--opening --faults kill-all --time 6s --check durability=false";
     let said = run(&directory, &format!("run {flags} --check recover-within=3s"));
     assert!(said.0 == 1 && said.1.contains("recovery"), "{said:?}");
 }
