@@ -3,7 +3,7 @@
 use crate::links::NodeId;
 use checkers_core::history::model::Exit;
 use serde::{Deserialize, Serialize};
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::{BTreeMap, VecDeque};
 use std::os::unix::process::ExitStatusExt;
 use std::process::ExitStatus;
 
@@ -22,7 +22,7 @@ pub struct ChildExit {
     /// Its command, if that is one of the [`PermanentChildren`].
     #[serde(default)]
     pub permanent_command: Option<CommandHash>,
-    /// Whether that command was never seen with a socket of its own.
+    /// See [`PermanentChildren::is_helper`].
     #[serde(default)]
     pub is_helper: bool,
 }
@@ -38,12 +38,24 @@ impl ChildExit {
 /// A hash of the command line with which a child has executed a program, or the port it serves.
 pub type CommandHash = u64;
 
+/// What a process has done with sockets. A later variant implies more of a server.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub enum SocketUse {
+    #[default]
+    None,
+    Connects,
+    /// It is a worker that its server has forked.
+    SharesListener,
+    Listens,
+}
+
 /// Tells a node's permanent children, such as a server under a loop in its start script, from
-/// helpers, whose error codes are ordinary results. A command is permanent if it was running when
-/// the node first became ready, and has never exited with code 0.
+/// commands whose error codes are ordinary results. A command is permanent if it was running when
+/// the node first became ready, and either listens or has never exited with code 0.
 #[derive(Debug, Default)]
 pub struct PermanentChildren {
-    commands: BTreeSet<CommandHash>,
+    /// With the most that any life of each has shown, since a server may fail before it listens.
+    commands: BTreeMap<CommandHash, SocketUse>,
     has_served: bool,
 }
 
@@ -51,8 +63,13 @@ impl PermanentChildren {
     /// A child is running this command.
     pub fn add_running(&mut self, command: CommandHash) {
         if !self.has_served {
-            self.commands.insert(command);
+            self.commands.entry(command).or_default();
         }
+    }
+
+    /// A child with this command has used sockets.
+    pub fn add_socket_use(&mut self, command: CommandHash, sockets: SocketUse) {
+        self.commands.entry(command).and_modify(|most| *most = sockets.max(*most));
     }
 
     /// The node has become ready.
@@ -63,10 +80,22 @@ impl PermanentChildren {
     /// Returns the command of the child that has ended, if it was a permanent one.
     pub fn add_exit(&mut self, command: Option<CommandHash>, exit: Exit) -> Option<CommandHash> {
         let command = command?;
-        if !self.has_served || exit == Exit::Code(0) {
+        let listens = *self.commands.get(&command)? == SocketUse::Listens;
+        if !self.has_served || exit == Exit::Code(0) && !listens {
             self.commands.remove(&command);
+            return None;
         }
-        self.commands.get(&command).copied()
+        Some(command)
+    }
+
+    /// Whether a command only works beside its node's program, as a loop that polls does. That
+    /// program is what listens, or else the only process of the node with sockets.
+    pub fn is_helper(&self, command: CommandHash, others_have_sockets: impl Fn() -> bool) -> bool {
+        match self.commands.get(&command).copied().unwrap_or_default() {
+            SocketUse::None => true,
+            SocketUse::Connects => others_have_sockets(),
+            SocketUse::SharesListener | SocketUse::Listens => false,
+        }
     }
 }
 
@@ -76,7 +105,8 @@ pub fn decode_wait_status(status: i32) -> Exit {
     status.signal().map(Exit::Signal).or(status.code().map(Exit::Code)).unwrap_or(Exit::Unknown)
 }
 
-/// The first and the last exits of each node's children, except the successful ones.
+/// The first and the last exits of each node's children. Of the successful ones, it keeps only
+/// those of servers.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ChildExits {
     by_node: BTreeMap<(NodeId, bool), VecDeque<ChildExit>>,
@@ -87,11 +117,12 @@ pub struct ChildExits {
 impl ChildExits {
     /// Crashes are kept apart, so that ordinary failures cannot crowd them out.
     pub fn add(&mut self, node: NodeId, child: ChildExit) {
-        if child.exit == Exit::Code(0) {
+        if child.exit == Exit::Code(0) && child.permanent_command.is_none() {
             return;
         }
         // The signals of program errors are judged for every child.
-        let is_error = child.exit != Exit::Unknown && !child.exit.is_program_error();
+        let is_error =
+            !matches!(child.exit, Exit::Unknown | Exit::Code(0)) && !child.exit.is_program_error();
         if child.permanent_command.is_some() && is_error {
             if self.permanent_errors.len() == EXITS_MAX {
                 self.permanent_errors.remove(EXITS_MAX / 2);
@@ -118,7 +149,7 @@ impl ChildExits {
 
 #[cfg(test)]
 mod tests {
-    use super::{Exit, PermanentChildren};
+    use super::{Exit, PermanentChildren, SocketUse};
 
     #[test]
     fn only_a_command_that_ran_from_the_start_and_never_succeeded_is_permanent() {
@@ -132,5 +163,24 @@ mod tests {
         let failures = [Some(server), Some(setup), Some(poller), Some(later), None];
         let permanent = failures.map(|command| children.add_exit(command, Exit::Code(1)));
         assert_eq!(permanent, [Some(server), None, None, None, None]);
+    }
+
+    #[test]
+    fn a_client_is_a_helper_beside_another_program_and_a_server_never_is() {
+        for (sockets, is_helper, outlasts_success) in [
+            (SocketUse::None, [true, true], false),
+            (SocketUse::Connects, [false, true], false),
+            (SocketUse::SharesListener, [false, false], false),
+            (SocketUse::Listens, [false, false], true),
+        ] {
+            let mut children = PermanentChildren::default();
+            children.add_running(1);
+            children.node_serves();
+            children.add_socket_use(1, sockets);
+            // In a later life, it fails before it opens any.
+            children.add_socket_use(1, SocketUse::None);
+            assert_eq!([false, true].map(|others| children.is_helper(1, || others)), is_helper);
+            assert_eq!(children.add_exit(Some(1), Exit::Code(0)).is_some(), outlasts_success);
+        }
     }
 }

@@ -22,7 +22,7 @@ use std::os::fd::{AsFd, OwnedFd};
 use std::os::unix::fs::FileExt;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use targets_core::child_exits::{
-    ChildExit, ChildExits, CommandHash, PermanentChildren, decode_wait_status,
+    ChildExit, ChildExits, CommandHash, PermanentChildren, SocketUse, decode_wait_status,
 };
 use targets_core::links::NodeId;
 
@@ -65,8 +65,6 @@ struct State {
     serving: BTreeSet<NodeId>,
     exits: ChildExits,
     permanent: BTreeMap<NodeId, PermanentChildren>,
-    /// The permanent commands that have opened a socket in any of their lives.
-    networked: BTreeSet<CommandHash>,
 }
 
 #[derive(Debug)]
@@ -77,7 +75,7 @@ struct Watched {
     is_child: bool,
     program: String,
     command: Option<CommandHash>,
-    has_sockets: bool,
+    sockets: SocketUse,
     /// It identifies a server whose command line differs at each start, and a worker that its
     /// server has forked.
     listening_port: Option<u16>,
@@ -104,7 +102,6 @@ impl ChildWatch {
             serving: BTreeSet::new(),
             exits: ChildExits::default(),
             permanent: BTreeMap::new(),
-            networked: BTreeSet::new(),
         };
         state.scanned = [state.last_id().ok_or(io::ErrorKind::InvalidData)?; 2];
         let state = Arc::new(Mutex::new(state));
@@ -138,13 +135,15 @@ impl ChildWatch {
 
     /// From now on, a child that ends before any scan has found it counts as a lost status.
     pub fn node_serves(&self, node: NodeId) {
-        let State { serving, processes, permanent, networked, .. } = &mut *self.lock();
+        let State { serving, processes, permanent, .. } = &mut *self.lock();
         serving.insert(node);
         let permanent = permanent.entry(node).or_default();
         for (id, process) in processes.iter_mut().filter(|(_, it)| it.node == node && it.is_child) {
             process.identify(*id);
-            process.identities().for_each(|identity| permanent.add_running(identity));
-            networked.extend(process.identities().filter(|_| process.has_sockets));
+            for identity in process.identities() {
+                permanent.add_running(identity);
+                permanent.add_socket_use(identity, process.sockets);
+            }
         }
         permanent.node_serves();
     }
@@ -182,19 +181,7 @@ impl ChildWatch {
             }
         }
         state.receive_events();
-        let State { processes, exits, events, permanent, networked, .. } = &mut *state;
-        processes.retain(|id, process| match process.update(*id, events.is_some()) {
-            Some(mut exit) if process.is_child => {
-                let permanent = permanent.entry(process.node).or_default();
-                let known = process.identities().map(|it| permanent.add_exit(Some(it), exit.exit));
-                exit.permanent_command = known.fold(None, Option::or);
-                networked.extend(exit.permanent_command.filter(|_| process.has_sockets));
-                exit.is_helper = exit.permanent_command.is_some_and(|it| !networked.contains(&it));
-                exits.add(process.node, exit);
-                false
-            }
-            exit => exit.is_none(),
-        });
+        state.collect_exits();
         state.adopt_new_processes();
         state.report_missed_children();
     }
@@ -208,6 +195,35 @@ impl State {
     fn living_processes(&self) -> Vec<(i32, Arc<OwnedFd>)> {
         let living = self.processes.iter().filter(|(_, it)| it.end_unix_us.is_none());
         living.filter_map(|(id, it)| Some((*id, it.descriptor.clone()?))).collect()
+    }
+
+    fn collect_exits(&mut self) {
+        let (has_events, mut ended) = (self.events.is_some(), Vec::new());
+        for (id, process) in &mut self.processes {
+            ended.extend(process.update(*id, has_events).map(|exit| (*id, exit)));
+        }
+        for (id, mut exit) in ended {
+            let Some(process) = self.processes.remove(&id).filter(|it| it.is_child) else {
+                continue;
+            };
+            let permanent = self.permanent.entry(process.node).or_default();
+            for identity in process.identities() {
+                permanent.add_socket_use(identity, process.sockets);
+                let known = permanent.add_exit(Some(identity), exit.exit);
+                exit.permanent_command = exit.permanent_command.or(known);
+            }
+            let others_have_sockets = || {
+                let mut others = self.processes.iter().filter(|(_, it)| it.node == process.node);
+                // The loop may have started the same command again.
+                others.any(|(id, _)| {
+                    command_hash(*id) != process.command && Sockets::opened_by(*id).is_some()
+                })
+            };
+            exit.is_helper = exit
+                .permanent_command
+                .is_some_and(|command| permanent.is_helper(command, others_have_sockets));
+            self.exits.add(process.node, exit);
+        }
     }
 
     fn receive_events(&mut self) {
@@ -224,7 +240,7 @@ impl State {
                     (it.program, it.status) =
                         (program_name(process).unwrap_or_else(by_origin), None);
                     (it.command, it.listening_port) = (command_hash(process), None);
-                    it.has_sockets = false;
+                    it.sockets = SocketUse::None;
                 }
                 ProcessEvent::Exit { process, status } => {
                     self.processes.entry(process).and_modify(|it| it.status = Some(status));
@@ -306,7 +322,7 @@ impl Watched {
             is_child,
             program,
             command: None,
-            has_sockets: false,
+            sockets: SocketUse::None,
             listening_port: None,
             scans: 0,
             end_unix_us: None,
@@ -335,18 +351,21 @@ impl Watched {
         self.command = command_hash(id).or(self.command);
         // Until it executed a program, any child of a server looked like a worker.
         if self.command.is_some() && !had_command {
-            (self.has_sockets, self.listening_port) = (false, None);
+            (self.sockets, self.listening_port) = (SocketUse::None, None);
         }
-        if self.listening_port.is_some() || self.scans >= SCANS_WITH_SOCKETS {
+        if self.sockets > SocketUse::Connects || self.scans >= SCANS_WITH_SOCKETS {
             return;
         }
         if self.command.is_none() {
             // A worker has its server's listener from the start, so later scans need not look.
             let inherited = (self.scans < SCANS_OF_NEW_PROCESS).then(|| Sockets::inherited_by(id));
             self.listening_port = inherited.flatten().and_then(|it| it.listening_port());
-            self.has_sockets = self.listening_port.is_some();
+            self.sockets =
+                self.listening_port.map_or(SocketUse::None, |_| SocketUse::SharesListener);
         } else if let Some(sockets) = Sockets::opened_by(id) {
-            (self.has_sockets, self.listening_port) = (true, sockets.listening_port());
+            self.listening_port = sockets.listening_port();
+            let listens = self.listening_port.is_some() || sockets.has_unix_listener();
+            self.sockets = if listens { SocketUse::Listens } else { SocketUse::Connects };
         }
     }
 

@@ -7,6 +7,9 @@ use std::fs;
 /// The state of a listening socket in `/proc/net/tcp`.
 const LISTENING: &str = "0A";
 
+/// Its flags in `/proc/net/unix`.
+const UNIX_LISTENING: &str = "00010000";
+
 /// The inodes of some of the sockets that a process holds.
 #[derive(Debug)]
 pub(crate) struct Sockets {
@@ -42,6 +45,13 @@ impl Sockets {
         let listeners = tables.iter().flat_map(|table| table.lines().filter_map(parse_listener));
         listeners.filter(|(_, inode)| self.inodes.contains(inode)).map(|(port, _)| port).min()
     }
+
+    /// Whether one of them is a listening Unix socket, as a server behind a proxy may have.
+    pub(crate) fn has_unix_listener(&self) -> bool {
+        let table = fs::read_to_string(format!("/proc/{}/net/unix", self.process));
+        let table = table.unwrap_or_default();
+        table.lines().filter_map(parse_unix_listener).any(|inode| self.inodes.contains(&inode))
+    }
 }
 
 fn socket_inodes(process: i32) -> BTreeSet<u64> {
@@ -62,6 +72,12 @@ fn parse_listener(line: &str) -> Option<(u16, u64)> {
     Some((port, fields.nth(5)?.parse().ok()?))
 }
 
+fn parse_unix_listener(line: &str) -> Option<u64> {
+    let mut fields = line.split_ascii_whitespace();
+    fields.nth(3).filter(|flags| *flags == UNIX_LISTENING)?;
+    fields.nth(2)?.parse().ok()
+}
+
 #[cfg(test)]
 mod tests {
     #[test]
@@ -70,5 +86,12 @@ mod tests {
             "0: 0100007F:1F90 00000000:0000 0A 00000000:00000000 00:00000000 00000000 0 0 77 1";
         assert_eq!(super::parse_listener(line), Some((8080, 77)));
         assert_eq!(super::parse_listener(&line.replace(" 0A ", " 01 ")), None);
+    }
+
+    #[test]
+    fn a_unix_socket_that_is_only_connected_is_no_listener() {
+        let line = "0000000000000000: 00000002 00000000 00010000 0001 01 77 /run/db.sock";
+        assert_eq!(super::parse_unix_listener(line), Some(77));
+        assert_eq!(super::parse_unix_listener(&line.replace("00010000", "00000000")), None);
     }
 }

@@ -17,8 +17,8 @@ pub(super) const PROBE_GRACE_S: u64 = 15;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum FailureKind {
-    /// As [`Self::ChildFailed`], for one without sockets. Its code may be an ordinary result, such
-    /// as the timeout of a program that watches a file.
+    /// As [`Self::ChildFailed`], for one that only works beside its node's program. Its code may be
+    /// an ordinary result, such as the timeout of a poll.
     HelperFailed,
     /// A child process that was a permanent part of its node has ended with an error.
     ChildFailed,
@@ -150,13 +150,13 @@ pub const RULES: &[Rule] = &[
         ruling: Ruling::Note(Reason::UncaughtException),
     },
     Rule {
-        condition: "a node, or a child process with sockets, exits with an error for the third \
-                    time since all faults have been healed for 10 s",
+        condition: "a node, or a child process that is its program, exits with an error for the \
+                    third time since all faults have been healed for 10 s",
         applies: |it| it.errors_since_heal >= 3 && it.logged != Some(FailureKind::HelperFailed),
         ruling: Ruling::Violation,
     },
     Rule {
-        condition: "a child process without sockets does that",
+        condition: "a helper process does that",
         applies: |it| it.errors_since_heal >= 3,
         ruling: Ruling::Warning,
     },

@@ -122,12 +122,14 @@ impl ServerWorld {
         let permanent = &mut self.hosts[at].permanent_children;
         match event {
             ChildEvent::Executed(command) => permanent.add_running(command),
-            ChildEvent::Exited { program, command, status } => {
+            ChildEvent::UsedSockets(command, sockets) => permanent.add_socket_use(command, sockets),
+            ChildEvent::Exited { program, command, status, others_have_sockets } => {
                 let exit = decode_wait_status(status);
                 let permanent_command = permanent.add_exit(command, exit);
                 let unix_us = ProgramOutput::unix_us(self.now_ns);
-                let exit =
-                    ChildExit { program, exit, unix_us, permanent_command, is_helper: false };
+                let is_helper = permanent_command
+                    .is_some_and(|command| permanent.is_helper(command, || others_have_sockets));
+                let exit = ChildExit { program, exit, unix_us, permanent_command, is_helper };
                 self.output.child_exits.add(NodeId(at as u8), exit);
             }
         }

@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 use std::ffi::OsString;
 use std::io::{self, Read, Write};
 use std::net::{Ipv4Addr, SocketAddrV4};
-use targets_core::child_exits::CommandHash;
+use targets_core::child_exits::{CommandHash, SocketUse};
 use targets_core::environment::Disk;
 use targets_core::events::{FileDamage, FileOperation};
 use targets_core::persistence::{DiskReply, DiskRequest, Survivors};
@@ -205,7 +205,10 @@ pub(crate) enum ChildEvent {
         program: String,
         command: Option<CommandHash>,
         status: i32,
+        others_have_sockets: bool,
     },
+    /// A child with this command has done more with sockets than before.
+    UsedSockets(CommandHash, SocketUse),
 }
 
 impl Report {

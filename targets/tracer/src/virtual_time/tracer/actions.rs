@@ -103,6 +103,7 @@ impl Program {
         self.udp_sockets.clear();
         self.process_cpu_ns.clear();
         self.children.clear();
+        self.socket_use.clear();
         self.signal_descriptors.clear();
         self.in_process.stops.clear();
         (self.sockets, self.timers, self.io_contexts) = Default::default();

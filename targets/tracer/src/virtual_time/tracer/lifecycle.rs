@@ -9,6 +9,7 @@ use nix::errno::Errno;
 use std::fs;
 use std::os::unix::fs::FileExt;
 use syscalls::Sysno;
+use targets_core::child_exits::SocketUse;
 use targets_linux::child_watch::{command_hash, program_name};
 use targets_linux::process_stat::ProcessStat;
 
@@ -49,8 +50,11 @@ impl Program {
             self.process_cpu_ns.remove(&thread);
             self.forget_program(thread);
             self.end_command(thread, &end);
+            self.socket_use.remove(&thread);
             if let Some((program, command)) = self.children.remove(&thread) {
-                self.report.children.push(ChildEvent::Exited { program, command, status });
+                let others_have_sockets = !self.socket_use.is_empty();
+                let exit = ChildEvent::Exited { program, command, status, others_have_sockets };
+                self.report.children.push(exit);
             }
             if let Some(at) = self.node_pids.iter().position(|pid| *pid == thread) {
                 self.node_pids.remove(at);
@@ -142,10 +146,22 @@ impl Program {
         Ok(())
     }
 
+    /// Records what tells a node's server from its helpers.
+    pub(super) fn note_socket_use(&mut self, pid: i32, sockets: SocketUse) {
+        let child = self.children.get(&pid);
+        let is_of_node = child.is_some() || self.node_pids.contains(&pid);
+        if is_of_node && self.socket_use.get(&pid) < Some(&sockets) {
+            self.socket_use.insert(pid, sockets);
+            let command = child.and_then(|(_, command)| *command);
+            self.report.children.extend(command.map(|it| ChildEvent::UsedSockets(it, sockets)));
+        }
+    }
+
     /// Prepares a new program before its first instruction.
     pub(super) fn after_exec(&mut self, id: i32) -> Result<(), MachineError> {
         self.execute_call(id)?.ok_or(MachineError::Lost("it was killed during exec".to_owned()))?;
         self.forget_program(id);
+        self.socket_use.remove(&id);
         if let Some(child) = self.children.get_mut(&id) {
             *child = (program_name(id).unwrap_or_default(), command_hash(id));
             self.report.children.extend(child.1.map(ChildEvent::Executed));

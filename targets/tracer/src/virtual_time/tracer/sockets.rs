@@ -12,6 +12,7 @@ use nix::sys::stat::fstat;
 use socket2::{Socket, Type};
 use std::net::Ipv6Addr;
 use std::net::{Ipv4Addr, SocketAddrV4};
+use targets_core::child_exits::SocketUse;
 
 const SOCKET_TYPE_MASK: u64 = 0xf;
 
@@ -70,6 +71,7 @@ impl Program {
             Address::Unix(name) => {
                 let path = String::from_utf8_lossy(&name).into_owned();
                 self.unix_names.insert(name);
+                self.note_socket_use(call.pid, SocketUse::Listens);
                 return self.create_name(call, libc::AT_FDCWD, path.as_ref());
             }
             Address::Ipv6 => return self.refuse(IPV6, Errno::EADDRNOTAVAIL),
@@ -80,6 +82,8 @@ impl Program {
         }
         if address.port() == 0 {
             address.set_port(self.connections.next_port());
+        } else {
+            self.note_socket_use(call.pid, SocketUse::Listens);
         }
         let is_set =
             |level, option| self.sockets.get(&socket).is_some_and(|it| it.is_set(level, option));
@@ -95,6 +99,7 @@ impl Program {
     }
 
     pub(super) fn connect(&mut self, call: &Call) -> CallResult {
+        self.note_socket_use(call.pid, SocketUse::Connects);
         let socket = self.socket_of(call)?;
         if let Some(inode) = self.udp_inode(&socket)? {
             return self.connect_datagrams(call, &socket, inode);

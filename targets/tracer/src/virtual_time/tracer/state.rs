@@ -261,6 +261,8 @@ pub(super) struct Program {
     pub(super) threads: BTreeMap<i32, Thread>,
     /// The executable of each descendant of the node's own processes.
     pub(super) children: BTreeMap<i32, (String, Option<targets_core::child_exits::CommandHash>)>,
+    /// Of the node's processes and their descendants, for those that have used any.
+    pub(super) socket_use: BTreeMap<i32, targets_core::child_exits::SocketUse>,
     /// A pidfd for each process.
     pub(super) processes: BTreeMap<i32, OwnedFd>,
     /// New threads whose first stop came before their creator's.
@@ -298,6 +300,7 @@ impl Program {
             replies,
             node_pids,
             children: BTreeMap::new(),
+            socket_use: BTreeMap::new(),
             is_terminating,
             commands,
             alarms,
