@@ -10,12 +10,14 @@
 //! are all the evidence that earlier releases stored. Otherwise the probes decide.
 
 mod probes;
+mod relapses;
 mod service;
 mod window;
 
 #[doc(hidden)]
 pub use {
     probes::{Availability, Capability, Probes},
+    relapses::LASTING_FAILURE_NS,
     service::ServedFunction,
     window::{Baseline, Window},
 };

@@ -20,6 +20,9 @@ pub struct Probes {
     /// The functions whose baseline was too thin to compare their share of failures.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub uncompared: BTreeSet<String>,
+    /// The nodes that passed only after lasting failures.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub unsteady: BTreeSet<String>,
 }
 
 impl Record for Probes {

@@ -238,7 +238,7 @@ pub(super) fn take_place(
     code_coverage::report(run, &mut warnings);
     late_notes::append_from_logs(search, &children, run, &mut recorded);
     late_notes::append_shortage(run, &mut recorded);
-    warnings.not_tested(Reason::ChildExitUnknown, super::warnings::unknown_child_exits(&children));
+    super::warnings::add_unjudged_child_exits(&mut warnings, &children);
     warnings.not_tested(Reason::AbsoluteDeadlines, super::warnings::untranslated_deadlines());
     if let Some(doubts) = probes.map(|probes| probes.doubts(&recorded.history)) {
         // A test often heals before a probe can time out, and has seen the effect itself.

@@ -242,9 +242,13 @@ impl Trial<'_> {
                     seen.write(run)?;
                 }
                 programs = left;
+                let mut of_children = Warnings::default();
+                if let Some(left) = &programs {
+                    warnings::add_unjudged_child_exits(&mut of_children, &left.output.child_exits);
+                }
                 (
                     simulated.recorded,
-                    Warnings::default(),
+                    of_children,
                     programs.as_mut().and_then(|it| it.markers.take()),
                 )
             }

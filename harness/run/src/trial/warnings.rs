@@ -21,6 +21,7 @@ use checkers_core::verdict::{Judgement, Verdict};
 use harness_case::backends::{Nodes, Site, not_injected};
 use harness_case::{TestCase, last_value};
 use harness_config::exit::Failure;
+use harness_config::terminal::screen;
 use harness_store::RunDir;
 use harness_store::crash_states::CrashStatesFile;
 use nemesis::catalogue::{Entry, fault};
@@ -183,11 +184,7 @@ fn requested_length_ms(case: &TestCase) -> Option<u64> {
 fn unsupported_sql_forms(history: &checkers_core::history::History) -> BTreeSet<String> {
     let errors = history.events().iter().filter_map(|event| Some(history.text(event.error?)));
     let errors = errors.filter(|error| error.starts_with(SqlForms::UNSUPPORTED));
-    errors
-        .filter_map(|error| {
-            Some(harness_config::terminal::screen::harmless(error.split_once(':')?.0))
-        })
-        .collect()
+    errors.filter_map(|error| Some(screen::harmless(error.split_once(':')?.0))).collect()
 }
 
 fn seconds(ms: u64) -> String {
@@ -267,11 +264,16 @@ pub(super) fn of_history(
     found.warn(Reason::ConditionIgnored, ignored.map(|text| history.text(text).to_owned()));
     let baseline = checkers::audit::RollCall::baseline(history).filter(|it| !it.serving.is_empty());
     let standbys = Vec::from_iter(baseline.into_iter().flat_map(|it| it.errors.into_keys()));
-    let what = "nodes that did not serve before the first fault, and were taken for standbys";
-    found.note(Reason::Other, tally(what, &standbys));
+    let text = format!(
+        "the recovery of these nodes, which did not serve before the first fault and were taken \
+         for standbys: {}",
+        standbys.join(", ")
+    );
+    found.not_tested(Reason::Other, (!standbys.is_empty()).then_some(text));
+    found.not_tested(Reason::Other, possible_relapses(case, history));
     let results_with = |reason| {
         let faults = model.faults.iter().filter(|fault| fault.reason == Some(reason));
-        BTreeSet::from_iter(faults.map(|it| harness_config::terminal::screen::harmless(&it.result)))
+        BTreeSet::from_iter(faults.map(|it| screen::harmless(&it.result)))
     };
     found.warn(Reason::KeptAnswering, results_with(Reason::KeptAnswering));
     found.not_tested(Reason::EffectUnverified, results_with(Reason::EffectUnverified));
@@ -322,6 +324,18 @@ pub(super) fn of_history(
     found
 }
 
+/// What a pass of `recovery` does not say of a node that has gone out of service by itself.
+fn possible_relapses(case: &TestCase, history: &checkers_core::history::History) -> Option<String> {
+    let nodes = crate::verdict::recovery::expectation(case, history)?.relapsed_nodes(history);
+    (!nodes.is_empty()).then(|| {
+        format!(
+            "whether these nodes stay in service, because they failed for a while without any \
+             fault in force: {}",
+            Vec::from_iter(nodes).join(", ")
+        )
+    })
+}
+
 /// The exits and logged failures that are no violations, with the first of each kind as an example.
 fn add_incidents(found: &mut Warnings, case: &TestCase, history: &checkers_core::history::History) {
     let disk_faults =
@@ -342,7 +356,7 @@ fn add_incidents(found: &mut Warnings, case: &TestCase, history: &checkers_core:
             }
             (None, Ruling::Warning) if incident.is_child_exit => (
                 Reason::UncaughtException,
-                "repeated error exits of a child process without sockets, which ignore-panic can accept",
+                "repeated error exits of a helper process, which ignore-panic can accept",
             ),
             (None, Ruling::Warning) => (
                 Reason::UncaughtException,
@@ -358,25 +372,34 @@ fn add_incidents(found: &mut Warnings, case: &TestCase, history: &checkers_core:
     for ((reason, what), all) in groups {
         let Incident { node, exit, log, ruling, .. } = &all[0];
         let detail = exit.map(|it| &it.status).or(log.last()).map_or("", String::as_str);
-        let example =
-            harness_config::terminal::screen::harmless_sentence(&format!("{node}: {detail}"));
+        let example = screen::harmless_sentence(&format!("{node}: {detail}"));
         let is_warning = *ruling == Ruling::Warning && case.checks().enforces("crashes");
         let add = if is_warning { Warnings::warn } else { Warnings::note };
         add(found, reason, [format!("{what}: {} ({example})", all.len())]);
     }
 }
 
-/// It has no count, so that a hunt can list it once for all cases.
-pub(super) fn unknown_child_exits(children: &ChildExits) -> Option<String> {
-    let unknown = children.iter().filter(|(_, it)| it.exit == Exit::Unknown);
-    let programs = unknown.map(|(_, it)| harness_config::terminal::screen::harmless(&it.program));
-    let programs = Vec::from_iter(BTreeSet::from_iter(programs)).join(", ");
-    (!programs.is_empty()).then(|| {
-        harness_config::terminal::screen::harmless_sentence(&format!(
-            "whether these child processes crashed, because the kernel did not report their exit \
-             status: {programs}"
-        ))
-    })
+/// Adds the exits of children that cannot be judged. The texts have no counts, so that a hunt can
+/// list each once for all cases.
+pub(super) fn add_unjudged_child_exits(found: &mut Warnings, children: &ChildExits) {
+    for (exit, reason, what) in [
+        (
+            Exit::Unknown,
+            Reason::ChildExitUnknown,
+            "these child processes crashed, because the kernel did not report their exit status",
+        ),
+        (
+            Exit::Code(0),
+            Reason::SupervisorRestart,
+            "these servers stopped on purpose, because they exited with code 0 inside their node",
+        ),
+    ] {
+        let exits = children.iter().filter(|(_, it)| it.exit == exit);
+        let programs = exits.map(|(_, it)| screen::harmless(&it.program));
+        let programs = Vec::from_iter(BTreeSet::from_iter(programs)).join(", ");
+        let text = screen::harmless_sentence(&format!("whether {what}: {programs}"));
+        found.not_tested(reason, (!programs.is_empty()).then_some(text));
+    }
 }
 
 fn tally(what: &str, faults: &[String]) -> Option<String> {

@@ -325,21 +325,57 @@ fn a_wrapping_shell_changes_no_verdict() {
 }
 
 #[test]
-fn a_server_is_known_by_its_port_and_a_helper_by_its_lack_of_sockets() {
+fn a_server_is_known_by_its_port_although_its_command_line_changes() {
     // From its second start on, this server is killed after two seconds.
     const KILLED: &str = "import os, runpy, sys, threading\ndel sys.argv[:2]\n\
         marker = sys.argv[2] + '/started'\n\
         if os.path.exists(marker): threading.Timer(2, os.kill, [os.getpid(), 9]).start()\n\
         open(marker, 'w').close()\nrunpy.run_path(sys.argv[0], run_name='__main__')";
     const LOOP: &str = "while :; do python3 -S killed.py $(date +%N) \"$@\"; done";
-    const HELPER: &str = "while :; do timeout 6 sleep 9; done &\npython3 -S \"$@\"";
-    for (script, result) in [(LOOP, (1, "died of signal 9")), (HELPER, (0, "without sockets"))] {
+    let Some(store) = describe_role(REGISTERS) else { return };
+    fs::write(store.path().join("killed.py"), KILLED).unwrap();
+    fs::write(store.path().join("start.sh"), LOOP).unwrap();
+    edit(&store, "python3 -S latent.py", "sh start.sh latent.py");
+    let said = run(&store, "run --scenario 'wait 2s; kill db-3 for 100ms; wait 3s; end'");
+    assert!(said.0 == 1 && said.1.contains("died of signal 9"), "{said:?}");
+}
+
+#[test]
+fn a_helper_that_keeps_timing_out_is_no_crash_loop_with_or_without_sockets() {
+    const POLL: &str = "import socket, sys, time\n\
+        client = socket.socket(type=socket.SOCK_DGRAM)\nclient.connect((sys.argv[1], 9))\n\
+        time.sleep(3)\nsys.exit(28)";
+    for (on, helper) in [
+        (ON, "python3 -S poll.py $4"),
+        ("--on=local", "python3 -S poll.py $4"),
+        ("--on=local", "timeout 6 sleep 9"),
+    ] {
         let Some(store) = describe_role(REGISTERS) else { return };
-        fs::write(store.path().join("killed.py"), KILLED).unwrap();
+        let script = format!("while :; do {helper}; done &\npython3 -S \"$@\"");
+        fs::write(store.path().join("poll.py"), POLL).unwrap();
         fs::write(store.path().join("start.sh"), script).unwrap();
         edit(&store, "python3 -S latent.py", "sh start.sh latent.py");
-        let said = run(&store, "run --scenario 'wait 2s; kill db-3 for 100ms; wait 3s; end'");
-        assert!(said.0 == result.0 && said.1.contains(result.1), "{script}: {said:?}");
+        let steps = "wait 2s; kill db-3 for 100ms; wait 3s; end";
+        let said = run(&store, &format!("run {on} --scenario '{steps}'"));
+        assert!(said.0 == 0 && said.1.contains("of a helper process"), "{on}, {helper}: {said:?}");
+    }
+}
+
+#[test]
+fn a_server_that_restarts_after_clean_exits_is_listed_as_not_tested() {
+    // This server exits once with code 0, three seconds after its first start.
+    const LEAVING: &str = "import os, runpy, sys, threading\nsys.argv.pop(0)\n\
+        marker = sys.argv[2] + '/started'\n\
+        if not os.path.exists(marker): threading.Timer(3, os._exit, [0]).start()\n\
+        open(marker, 'w').close()\nrunpy.run_path(sys.argv[0], run_name='__main__')";
+    const LOOP: &str = "while :; do python3 -S leaving.py \"$@\"; done";
+    for on in [ON, "--on=local"] {
+        let Some(store) = describe_role(REGISTERS) else { return };
+        fs::write(store.path().join("leaving.py"), LEAVING).unwrap();
+        fs::write(store.path().join("start.sh"), LOOP).unwrap();
+        edit(&store, "python3 -S latent.py", "sh start.sh latent.py");
+        let said = run(&store, &format!("run {on} --faults none --time 6s"));
+        assert!(said.0 == 0 && said.1.contains("stopped on purpose"), "{on}: {said:?}");
     }
 }
 

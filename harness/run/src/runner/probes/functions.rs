@@ -3,7 +3,9 @@
 
 use super::{ProbeStep, Progress};
 use crate::runner::scheduler::{Scheduler, Sweep};
-use checkers::recovery::{Availability, Baseline, Capability, Expectation, Window};
+use checkers::recovery::{
+    Availability, Baseline, Capability, Expectation, LASTING_FAILURE_NS, Window,
+};
 use checkers_core::history::model::adapter::errors::ErrorKind;
 use checkers_core::history::notes::Phase;
 use checkers_core::history::{Datum, History, Op, Outcome};
@@ -39,9 +41,8 @@ const PREPARED_KEYS_MAX: usize = 2;
 const MAIN_PHASES_PER_SPAN: u64 = 20;
 const SPAN_NS_MAX: u64 = 2_000_000_000;
 
-/// After failures for this long, a node may be up and down in long cycles. Its next window then
-/// lasts for a share of the deadline.
-const LASTING_FAILURE_NS: u64 = 1_000_000_000;
+/// After lasting failures, a node may be up and down in long cycles. Its next window then lasts for
+/// a share of the deadline.
 const LONG_SPANS_PER_DEADLINE: u64 = 3;
 
 /// One capability, and the operations that test it in turn. Without any, the workload resumes.
@@ -82,6 +83,7 @@ pub(super) struct FunctionProbes {
     is_users_system: bool,
     pub(super) unconfirmed: Vec<Availability>,
     pub(super) uncompared: BTreeSet<String>,
+    pub(super) unsteady: BTreeSet<String>,
 }
 
 impl FunctionProbes {
@@ -171,6 +173,7 @@ impl FunctionProbes {
             missed_since_ns: None,
             unconfirmed: Vec::new(),
             uncompared,
+            unsteady: BTreeSet::new(),
             is_users_system: case.system.configuration.is_some(),
             op_timeout_ns: case.spec.op_timeout.as_nanos() as u64,
             patience_ns: 1_000_000_000
@@ -323,6 +326,9 @@ impl FunctionProbes {
             error = error.map(|error| window.describe_failure(&error));
             self.window = None;
         }
+        let has_failed_for_long = subject.availability.errors.contains_key(node)
+            && subject.availability.failed_for_ns() >= LASTING_FAILURE_NS;
+        self.unsteady.extend((error.is_none() && has_failed_for_long).then(|| node.clone()));
         subject.availability.add_attempt(node, sweep.start_ns, error.as_deref());
         self.node = (self.node + usize::from(error.is_some())) % self.nodes.len();
         error.is_some()

@@ -79,8 +79,13 @@ impl Prober {
 
     /// The result, unless the run was stopped first.
     pub(super) fn finish(self, scheduler: &Scheduler) -> Option<Probes> {
-        let FunctionProbes { unconfirmed, uncompared, .. } = self.functions;
-        (!scheduler.is_stopped()).then_some(Probes { unconfirmed, uncompared, ..self.result })
+        let FunctionProbes { unconfirmed, uncompared, unsteady, .. } = self.functions;
+        (!scheduler.is_stopped()).then_some(Probes {
+            unconfirmed,
+            uncompared,
+            unsteady,
+            ..self.result
+        })
     }
 }
 
