@@ -12,34 +12,41 @@ pub const BYTES_MAX: usize = 4096;
 /// How the name of a node's setting begins if it passes a saved value to the node.
 pub const SETTING_PREFIX: &str = "saved ";
 
-static VALUES: RwLock<BTreeMap<String, String>> = RwLock::new(BTreeMap::new());
+/// By name, and by the node for the values that a node keeps for itself.
+static VALUES: RwLock<BTreeMap<(String, Option<usize>), String>> = RwLock::new(BTreeMap::new());
 
 pub fn save(name: &str, value: &str) {
     secrets::register_literals(vec![value.to_owned()]);
     // A simulation passes only tokens on to the process that stores the run.
     secrets::register_token(value);
-    VALUES.write().unwrap_or_else(PoisonError::into_inner).insert(name.into(), value.into());
+    // A line that is being logged at this moment may lose only the value's long words, so the last
+    // pass over the logs has to know the rest too.
+    secrets::register_literals(vec![secrets::mask_credentials(value).into_owned()]);
+    insert(name, None, value);
 }
 
 /// Also keeps the value for this node, whatever other nodes save under that name.
 pub fn save_on_node(node: usize, name: &str, value: &str) {
     save(name, value);
+    insert(name, Some(node), value);
+}
+
+fn insert(name: &str, node: Option<usize>, value: &str) {
     let mut values = VALUES.write().unwrap_or_else(PoisonError::into_inner);
-    values.insert(name_on_node(node, name), value.into());
+    values.insert((name.to_owned(), node), value.to_owned());
 }
 
 /// The node's own value, or else the latest of any node.
 pub fn get_on_node(node: usize, name: &str) -> Option<String> {
-    get(&name_on_node(node, name)).or_else(|| get(name))
-}
-
-/// No placeholder can have this name.
-fn name_on_node(node: usize, name: &str) -> String {
-    format!("{node}}}{name}")
+    find(name, Some(node)).or_else(|| get(name))
 }
 
 pub fn get(name: &str) -> Option<String> {
-    VALUES.read().unwrap_or_else(PoisonError::into_inner).get(name).cloned()
+    find(name, None)
+}
+
+fn find(name: &str, node: Option<usize>) -> Option<String> {
+    VALUES.read().unwrap_or_else(PoisonError::into_inner).get(&(name.to_owned(), node)).cloned()
 }
 
 /// Forgets the values of an earlier cluster. They stay masked.

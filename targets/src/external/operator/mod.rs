@@ -23,7 +23,7 @@ use targets_clients::template::{escape_for_url, escape_in_body};
 use targets_core::address_book::AddressBook;
 use targets_core::links::NodeId;
 use targets_core::saved_values;
-use targets_core::secrets::{self, mask_quoted};
+use targets_core::secrets::mask_quoted;
 use targets_linux::cluster::{ClientsNetwork, NodeCommand, NodeShell, RealCluster, log};
 
 const LOGGED_BYTES_MAX: usize = 64 << 10;
@@ -420,9 +420,6 @@ fn save_values(step: &Step, node: NodeId, output: &str) -> Result<(), String> {
     });
     for (name, value) in found.collect::<Result<Vec<_>, String>>()? {
         saved_values::save_on_node(node.0.into(), name, &value);
-        // A line that is being logged at this moment may lose only the value's long words, so the
-        // last pass over the logs has to know the rest too.
-        secrets::register_literals(vec![secrets::mask_credentials(&value).into_owned()]);
     }
     Ok(())
 }
