@@ -9,7 +9,6 @@ use serde::de::{MapAccess, SeqAccess, Visitor};
 use serde::{Deserialize, Deserializer, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
-use std::marker::PhantomData;
 use targets_core::saved_values;
 
 /// What the placeholders of a request stand for.
@@ -59,7 +58,7 @@ pub(super) enum Source {
 }
 
 impl Source {
-    pub(super) fn check(&self) -> Result<(), ConfigError> {
+    fn check(&self) -> Result<(), ConfigError> {
         match self {
             Self::Text(text) => check_placeholders(text, RESULT_PLACEHOLDERS),
             Self::ByResponse(texts) => check_results(&Meanings::Results(texts.clone())),
@@ -92,20 +91,18 @@ struct Table {
 }
 
 /// Unlike an untagged enum, it keeps the error of a table.
-pub(super) fn one_or_several<'de, D: Deserializer<'de>, T: Deserialize<'de>>(
-    deserializer: D,
-) -> Result<Vec<T>, D::Error> {
-    struct Requests<T>(PhantomData<T>);
+fn one_or_several<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Vec<Operation>, D::Error> {
+    struct Requests;
 
-    impl<'de, T: Deserialize<'de>> Visitor<'de> for Requests<T> {
-        type Value = Vec<T>;
+    impl<'de> Visitor<'de> for Requests {
+        type Value = Vec<Operation>;
 
         fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
             f.write_str("a table with `send`, or a list of them")
         }
 
         fn visit_map<A: MapAccess<'de>>(self, map: A) -> Result<Self::Value, A::Error> {
-            Ok(vec![T::deserialize(MapAccessDeserializer::new(map))?])
+            Ok(vec![Operation::deserialize(MapAccessDeserializer::new(map))?])
         }
 
         fn visit_seq<A: SeqAccess<'de>>(self, list: A) -> Result<Self::Value, A::Error> {
@@ -113,7 +110,7 @@ pub(super) fn one_or_several<'de, D: Deserializer<'de>, T: Deserialize<'de>>(
         }
     }
 
-    deserializer.deserialize_any(Requests(PhantomData))
+    deserializer.deserialize_any(Requests)
 }
 
 impl From<Table> for Operation {
@@ -209,6 +206,22 @@ impl Operation {
                 .into());
         }
         self.sequence().try_for_each(Self::check_request)
+    }
+
+    /// A login has no outcome in the history, and its last request may save for its session.
+    pub(super) fn check_as_login(&self) -> Result<(), ConfigError> {
+        if self.then.iter().any(|it| !it.then.is_empty()) {
+            return Err("`then` belongs to the first request".into());
+        }
+        let has_key_of_operations = |it: &Self| {
+            it.version.is_some() || it.retry.is_some() || it.done.is_some() || it.read_only
+        };
+        if self.sequence().any(has_key_of_operations) {
+            return Err(
+                "`version`, `retry`, `done` and `read-only` apply only to operations".into()
+            );
+        }
+        self.sequence().flat_map(|it| it.saves.values()).try_for_each(Source::check)
     }
 
     fn check_request(&self) -> Result<(), ConfigError> {

@@ -1,24 +1,25 @@
 //! The requests of a login, and what responses say about credentials. It does no I/O.
 
 use super::super::address::NodeUrl;
-use super::super::request::{Operation, Source, one_or_several};
+use super::super::request::Operation;
 use super::super::{ClientConfig, ConfigError, Key, login_refused};
 use super::exchange::{Failed, Response};
 use super::headers::{self, Templates};
-use super::sequence::{Saved, saved_value, values_to_save};
+use super::sequence::{Saved, Stage, saved_value, values_to_save};
 use super::{Message, is_etcd};
-use crate::answer::found;
-use crate::description::{Meanings, split_request_line};
+use crate::answer::{Meaning, found};
+use crate::description::{Meanings, Request};
 use crate::exact_json;
 use crate::seat::Seat;
 use crate::template::{self, escape_for_json, escape_for_url};
 use checkers_core::history::{Datum, Op};
 use hyper::header::{CONTENT_TYPE, COOKIE, HeaderMap, HeaderName, HeaderValue, SET_COOKIE};
 use serde::Deserialize;
-use serde_json::{Value, json};
-use std::collections::BTreeMap;
+use serde::de::Error as _;
+use serde_json::{Map, Value, json};
 use std::fmt;
 use std::net::SocketAddr;
+use std::sync::Arc;
 use targets_core::saved_values::names_in;
 use targets_core::secrets::{mask_quoted, register_token};
 
@@ -37,34 +38,28 @@ const ETCD_STALE_TOKEN: [&str; 3] =
 const ETCD_DENIED: [&str; 2] = ["permission denied", "authentication failed"];
 const ETCD_NEEDS_NO_LOGIN: &str = "authentication is not enabled";
 
-/// `[client.login]`.
+/// `[client.login]`: an operation, and two keys for its session.
 #[derive(Deserialize)]
-#[serde(deny_unknown_fields)]
+#[serde(try_from = "Map<String, Value>")]
 struct Settings {
-    send: String,
-    #[serde(default)]
-    body: String,
-    #[serde(default)]
-    headers: Templates,
-    #[serde(default)]
-    saves: BTreeMap<String, Source>,
-    #[serde(default, deserialize_with = "one_or_several")]
-    then: Vec<LoginRequest>,
+    requests: Operation,
     session: Templates,
     rejected: Option<Vec<u16>>,
 }
 
-/// One request of a login. Any success or redirect leads to the next.
-#[derive(Clone, Default, PartialEq, Deserialize)]
-#[serde(deny_unknown_fields)]
-struct LoginRequest {
-    send: String,
-    #[serde(default)]
-    body: String,
-    #[serde(default)]
-    headers: Templates,
-    #[serde(default)]
-    saves: BTreeMap<String, Source>,
+impl TryFrom<Map<String, Value>> for Settings {
+    type Error = serde_json::Error;
+
+    /// `flatten` would accept unknown keys.
+    fn try_from(mut table: Map<String, Value>) -> Result<Self, Self::Error> {
+        let session =
+            table.remove("session").ok_or_else(|| Self::Error::missing_field("session"))?;
+        Ok(Self {
+            session: serde_json::from_value(session)?,
+            rejected: serde_json::from_value(table.remove("rejected").unwrap_or_default())?,
+            requests: serde_json::from_value(table.into())?,
+        })
+    }
 }
 
 /// Why a server did not execute a request.
@@ -90,7 +85,7 @@ impl Refusal {
 /// How to get the headers of a session.
 #[derive(Clone, PartialEq)]
 pub(super) struct Login {
-    requests: Vec<LoginRequest>,
+    stages: Arc<[Stage]>,
     session: Vec<(HeaderName, String)>,
     rejected: Vec<u16>,
     is_etcd: bool,
@@ -103,6 +98,14 @@ pub(super) struct LoginAttempt<'a> {
     saved: Saved,
     /// The `NAME=VALUE` pairs that its responses have set.
     cookies: Vec<String>,
+}
+
+/// How a login goes on after a response.
+pub(super) enum LoginStep {
+    Next,
+    /// The same request is sent again after a pause.
+    Again,
+    Done(HeaderMap),
 }
 
 impl fmt::Debug for Login {
@@ -134,7 +137,7 @@ impl ClientConfig {
     #[doc(hidden)]
     pub fn values_needed_from_steps(&self) -> Vec<String> {
         let of_keys = self.settings().flat_map(|(key, value)| match key == KEY.name() {
-            true => unsaved_names(value),
+            true => Settings::deserialize(value).map_or(Vec::new(), |it| it.unsaved_names()),
             false => names_in(&value.to_string()).map(str::to_owned).collect(),
         });
         of_keys.chain(self.operations().values().flat_map(Operation::unsaved_names)).collect()
@@ -149,58 +152,45 @@ impl ClientConfig {
     }
 }
 
-/// The names of `{saved:NAME}` in `[client.login]` that none of its earlier requests saves.
-fn unsaved_names(settings: &Value) -> Vec<String> {
-    let Ok(settings) = Settings::deserialize(settings) else { return Vec::new() };
-    let (requests, session, _) = settings.into_parts();
-    let (mut saved, mut unsaved) = (Vec::new(), Vec::new());
-    let parts = requests.iter().map(|it| (json!([it.send, it.body, it.headers]), Some(&it.saves)));
-    for (texts, saves) in parts.chain([(json!(session), None)]) {
-        let texts = texts.to_string();
-        let names = names_in(&texts);
-        unsaved.extend(names.filter(|name| !saved.contains(name)).map(str::to_owned));
-        saved.extend(saves.into_iter().flat_map(BTreeMap::keys).map(String::as_str));
-    }
-    unsaved
-}
-
 impl Settings {
-    fn into_parts(self) -> (Vec<LoginRequest>, Templates, Option<Vec<u16>>) {
-        let Self { send, body, headers, saves, mut then, session, rejected } = self;
-        then.insert(0, LoginRequest { send, body, headers, saves });
-        (then, session, rejected)
+    /// The names of `{saved:NAME}` that none of its earlier requests saves.
+    fn unsaved_names(&self) -> Vec<String> {
+        let is_saved = |name: &str| self.requests.sequence().any(|it| it.saves.contains_key(name));
+        let of_session = self.session.values().flat_map(|text| names_in(text));
+        let of_session = of_session.filter(|name| !is_saved(name)).map(str::to_owned);
+        of_session.chain(self.requests.unsaved_names()).collect()
     }
 }
 
-impl LoginRequest {
-    fn message(&self, saved: &Saved) -> Result<Message<'_>, ConfigError> {
-        let fill = |text: &str, escape: template::Escape| {
-            template::fill(text, headers::VARIABLES, &|name, argument| {
-                let own = saved.get(argument?).filter(|_| name == "saved").cloned();
-                Some(escape(&own.or_else(|| headers::environment(name, argument))?))
-            })
-        };
-        let (method, path) = split_request_line(&self.send)?;
-        let mut headers = HeaderMap::new();
-        for (name, value) in &self.headers {
-            let value = fill(value, str::to_owned)?.replace('{', "{{");
-            let (name, value) = headers::resolve_one(name, &value)?;
-            headers.insert(name, value);
-        }
-        if !self.body.is_empty() {
-            let is_json = serde_json::from_str::<Value>(&self.body).is_ok();
-            let default =
-                if is_json { "application/json" } else { "application/x-www-form-urlencoded" };
-            headers.entry(CONTENT_TYPE).or_insert(HeaderValue::from_static(default));
-        }
-        let escape = match headers.get(CONTENT_TYPE).and_then(|it| it.to_str().ok()) {
-            Some(media_type) if media_type.contains("json") => escape_for_json,
-            Some(media_type) if media_type.contains("urlencoded") => escape_for_url,
-            _ => str::to_owned,
-        };
-        let (path, body) = (fill(path, escape_for_url)?, fill(&self.body, escape)?.into());
-        Ok(Message { method, path, headers, body })
+/// Unlike an operation, a login has no arguments, and its variables are escaped for its media type.
+fn login_message<'a>(operation: &'a Operation, saved: &Saved) -> Result<Message<'a>, ConfigError> {
+    let fill = |text: &str, escape: template::Escape| {
+        template::fill(text, headers::VARIABLES, &|name, argument| {
+            let own = saved.get(argument?).filter(|_| name == "saved").cloned();
+            Some(escape(&own.or_else(|| headers::environment(name, argument))?))
+        })
+    };
+    let (method, path) = operation.request.parts()?;
+    let body = operation.request.body.as_deref().unwrap_or_default();
+    let mut headers = HeaderMap::new();
+    for (name, value) in &operation.headers {
+        let value = fill(value, str::to_owned)?.replace('{', "{{");
+        let (name, value) = headers::resolve_one(name, &value)?;
+        headers.insert(name, value);
     }
+    if !body.is_empty() {
+        let is_json = serde_json::from_str::<Value>(body).is_ok();
+        let default =
+            if is_json { "application/json" } else { "application/x-www-form-urlencoded" };
+        headers.entry(CONTENT_TYPE).or_insert(HeaderValue::from_static(default));
+    }
+    let escape = match headers.get(CONTENT_TYPE).and_then(|it| it.to_str().ok()) {
+        Some(media_type) if media_type.contains("json") => escape_for_json,
+        Some(media_type) if media_type.contains("urlencoded") => escape_for_url,
+        _ => str::to_owned,
+    };
+    let (path, body) = (fill(path, escape_for_url)?, fill(body, escape)?.into());
+    Ok(Message { method, path, headers, body })
 }
 
 impl Login {
@@ -215,14 +205,15 @@ impl Login {
         let address = client.get::<String>("http").filter(|_| is_etcd(client))?;
         let url = NodeUrl::of(&address, &["http", "https"], Seat::new(0, nodes)).ok()?;
         let body = json!({ "name": url.user()?, "password": url.password()? }).to_string();
-        let request = LoginRequest {
+        let request = Request {
             send: "POST /v3/auth/authenticate".to_owned(),
-            body: body.replace('{', "{{"),
-            headers: [(CONTENT_TYPE.to_string(), "application/json".to_owned())].into(),
-            ..LoginRequest::default()
+            body: Some(body.replace('{', "{{")),
+            ok: Meanings::default(),
+            fail: Meanings::default(),
         };
+        let headers = [(CONTENT_TYPE.to_string(), "application/json".to_owned())].into();
         Some(Self {
-            requests: vec![request],
+            stages: Stage::all_of(&Operation::with_headers(request, headers), None).ok()?.into(),
             session: vec![(hyper::header::AUTHORIZATION, "{body:/token}".to_owned())],
             rejected: vec![UNAUTHORIZED],
             is_etcd: true,
@@ -230,10 +221,10 @@ impl Login {
     }
 
     fn from_settings(settings: Settings, client: &ClientConfig) -> Result<Self, ConfigError> {
-        let (requests, session, rejected) = settings.into_parts();
-        for request in &requests {
-            request.message(&Saved::new())?;
-            request.saves.values().try_for_each(Source::check)?;
+        let Settings { requests, session, rejected } = settings;
+        requests.check_as_login()?;
+        for request in requests.sequence() {
+            login_message(request, &Saved::new())?;
         }
         if session.is_empty() {
             return Err(
@@ -248,7 +239,7 @@ impl Login {
             .into());
         }
         Ok(Self {
-            requests,
+            stages: Stage::all_of(&requests, None)?.into(),
             session: session.into_iter().map(session_header).collect::<Result<_, _>>()?,
             rejected,
             is_etcd: false,
@@ -268,7 +259,7 @@ impl Login {
 impl<'a> LoginAttempt<'a> {
     /// The next request. Like a browser, it returns the cookies of the earlier ones.
     pub(super) fn message(&self) -> Result<Message<'a>, Failed> {
-        let message = self.login.requests[self.position].message(&self.saved);
+        let message = login_message(&self.login.stages[self.position].operation, &self.saved);
         let mut message = message.map_err(|_| Failed::NotSent("cannot build the login request"))?;
         if let Ok(cookies) = HeaderValue::try_from(self.cookies.join("; "))
             && !cookies.is_empty()
@@ -278,28 +269,47 @@ impl<'a> LoginAttempt<'a> {
         Ok(message)
     }
 
-    /// Returns the headers of the session if this was the response to the last request.
-    pub(super) fn receive(&mut self, response: &Response) -> Result<Option<HeaderMap>, Failed> {
-        // A login form answers with a redirect and a cookie.
-        if !(200..304).contains(&response.status) {
-            let text = String::from_utf8_lossy(&response.body);
-            if self.login.is_etcd && text.contains(ETCD_NEEDS_NO_LOGIN) {
-                return Ok(Some(HeaderMap::new()));
-            }
-            return Err(Failed::NoLogin(match LOGIN_REFUSALS.contains(&response.status) {
-                true => login_refused(&reason(response)),
-                false => format!("the login failed with {}", reason(response)),
-            }));
-        }
+    /// Takes the response to the last message.
+    pub(super) fn receive(&mut self, response: &Response) -> Result<LoginStep, Failed> {
+        let stage = &self.login.stages[self.position];
         self.keep_cookies(response);
+        if stage.asks_again(response.heard()) {
+            return Ok(LoginStep::Again);
+        }
+        // A login form answers with a redirect and a cookie.
+        let succeeds_by_default = stage.operation.request.ok == Meanings::default()
+            && (200..304).contains(&response.status);
+        let text = String::from_utf8_lossy(&response.body);
+        let failure = match stage.table.meaning(response.heard()) {
+            Meaning::Done(_) => None,
+            Meaning::NeverDone => Some(login_refused(&reason(response))),
+            _ if succeeds_by_default => None,
+            _ if self.login.is_etcd && text.contains(ETCD_NEEDS_NO_LOGIN) => {
+                return Ok(LoginStep::Done(HeaderMap::new()));
+            }
+            _ if LOGIN_REFUSALS.contains(&response.status) => {
+                Some(login_refused(&reason(response)))
+            }
+            // The body of a success may hold a token.
+            _ if response.status < 300 => Some(format!(
+                "the login returned status {}, but not as `ok` lists it",
+                response.status
+            )),
+            _ => Some(format!("the login failed with {}", reason(response))),
+        };
+        if let Some(why) = failure {
+            return Err(Failed::NoLogin(why));
+        }
         let op = Op { f: "login", key: None, value: Datum::Nil };
-        let saves = &self.login.requests[self.position].saves;
-        let values = values_to_save(saves, &op, response, &self.saved)
+        let values = values_to_save(&stage.operation.saves, &op, response, &self.saved)
             .map_err(|name| lacks_value(response, name))?;
         values.values().for_each(|value| register_token(value));
         self.saved.extend(values);
         self.position += 1;
-        (self.position == self.login.requests.len()).then(|| self.session(response)).transpose()
+        if self.position < self.login.stages.len() {
+            return Ok(LoginStep::Next);
+        }
+        self.session(response).map(LoginStep::Done)
     }
 
     fn keep_cookies(&mut self, response: &Response) {

@@ -4,7 +4,8 @@ use super::super::tls::Tls;
 use super::super::{ClientConfig, ConfigError};
 use super::exchange::{self, Protocol, Response, Target};
 use super::headers::{StorableHeaders, resolve_one};
-use super::login::Login;
+use super::login::{Login, LoginStep};
+use super::sequence::POLL_PAUSE_MAX;
 use super::{Message, tls_of};
 use bytes::Bytes;
 use hyper::header::{CONTENT_TYPE, HeaderMap, HeaderValue, LINK};
@@ -124,8 +125,9 @@ impl HttpProbe {
         let mut attempt = login.begin();
         let headers = loop {
             match attempt.receive(&self.send(&attempt.message().ok()?, address, deadline).await?) {
-                Ok(Some(headers)) => break headers,
-                Ok(None) => {}
+                Ok(LoginStep::Next) => {}
+                Ok(LoginStep::Again) => tokio::time::sleep(POLL_PAUSE_MAX).await,
+                Ok(LoginStep::Done(headers)) => break headers,
                 Err(_) => return Some(response),
             }
         };

@@ -8,8 +8,10 @@ use super::exchange::{Failed, Response};
 use super::{HttpClient, Message, Plan};
 use crate::answer::{Heard, Meaning, Table, best_rule, extract, silence};
 use crate::description::{Meanings, Request, Rule};
+use checkers_core::history::model::adapter::errors::MAY_HAVE_RECEIVED;
 use checkers_core::history::{Datum, Op, Outcome};
 use hyper::header::HeaderMap;
+use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -19,7 +21,7 @@ use tokio::time::{Instant, sleep};
 
 /// The pause between two polls doubles from the one to the other.
 const POLL_PAUSE_MIN: Duration = Duration::from_millis(2);
-const POLL_PAUSE_MAX: Duration = Duration::from_millis(50);
+pub(super) const POLL_PAUSE_MAX: Duration = Duration::from_millis(50);
 
 /// The name under which the shorthand `version` saves its value.
 pub(super) const VERSION: &str = "version";
@@ -34,11 +36,18 @@ pub(super) type Saved = BTreeMap<String, String>;
 #[derive(Debug)]
 pub(super) struct Stage {
     pub(super) operation: Operation,
-    table: Table,
+    pub(super) table: Table,
     done: Table,
     again: Vec<Rule>,
     /// Whether its result is the current value of the key.
     reads_key: bool,
+}
+
+/// The rules follow from the request.
+impl PartialEq for Stage {
+    fn eq(&self, other: &Self) -> bool {
+        self.operation == other.operation
+    }
 }
 
 impl Stage {
@@ -65,7 +74,7 @@ impl Stage {
     }
 
     /// As between `ok` and `fail`, an entry with a condition wins over one without.
-    fn asks_again(&self, heard: Heard<'_>) -> bool {
+    pub(super) fn asks_again(&self, heard: Heard<'_>) -> bool {
         best_rule(&self.again, heard).is_some_and(|again| {
             Some(again.holds.is_some()) > self.table.weight(heard).max(self.done.weight(heard))
         })
@@ -127,6 +136,8 @@ struct Progress<'a> {
     saved: Saved,
     /// Present once a request may have had an effect, with what that adds to a later error.
     effect: Option<&'static str>,
+    /// Whether a read-only request may have been carried out.
+    may_have_read: bool,
 }
 
 impl Progress<'_> {
@@ -135,8 +146,9 @@ impl Progress<'_> {
     }
 
     fn note_effect_of(&mut self, stage: &Stage) {
-        if !stage.operation.read_only {
-            self.effect = Some("");
+        match stage.operation.read_only {
+            true => self.may_have_read = true,
+            false => self.effect = Some(""),
         }
     }
 
@@ -147,8 +159,17 @@ impl Progress<'_> {
                 Outcome::Info(why) => Outcome::Info(format!("{why}{addition}").into()),
                 of_read => of_read,
             },
-            (Outcome::Info(why), None) if stage.operation.read_only => Outcome::Fail(why),
+            (Outcome::Info(why), None) if stage.operation.read_only => self.fail_after_read(why),
+            (Outcome::Fail(why), None) if self.may_have_read => self.fail_after_read(why),
             (outcome, _) => outcome,
+        }
+    }
+
+    /// A message that was received and not acknowledged stays in its queue, but loses its place.
+    fn fail_after_read(&self, why: Cow<'static, str>) -> Outcome {
+        match self.op.f {
+            "dequeue" => Outcome::Fail(format!("{why}{MAY_HAVE_RECEIVED}").into()),
+            _ => Outcome::Fail(why),
         }
     }
 }
@@ -164,7 +185,9 @@ impl HttpClient {
     ) -> (Outcome, Option<Response>) {
         let plan = &*Arc::clone(&self.plan);
         let stages = plan.stages(op.f).unwrap_or_default();
-        let mut progress = Progress { plan, op, node, deadline, saved: Saved::new(), effect: None };
+        let saved = Saved::new();
+        let mut progress =
+            Progress { plan, op, node, deadline, saved, effect: None, may_have_read: false };
         for (position, stage) in stages.iter().enumerate() {
             let (response, address) = match self.poll(stage, headers, &mut progress).await {
                 Ok(answered) => answered,

@@ -5,12 +5,13 @@
 
 use super::super::login_refused;
 use super::exchange::{Failed, Response, Target};
-use super::login::{Login, Refusal, reason};
+use super::login::{Login, LoginStep, Refusal, reason};
+use super::sequence::POLL_PAUSE_MAX;
 use super::{HttpClient, Message, Plan};
 use hyper::header::HeaderMap;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
-use tokio::time::{Instant, timeout_at};
+use tokio::time::{Instant, sleep, timeout_at};
 
 /// Hashing a password may take longer than an operation is given.
 const LOGIN_TIMEOUT_MIN: Duration = Duration::from_secs(3);
@@ -148,8 +149,13 @@ impl HttpClient {
         let mut attempt = login.begin();
         loop {
             let response = self.send_login_request(&attempt.message()?, (node, deadline)).await?;
-            if let Some(session) = attempt.receive(&response)? {
-                return Ok(session);
+            match attempt.receive(&response)? {
+                LoginStep::Next => {}
+                LoginStep::Again if Instant::now() + POLL_PAUSE_MAX >= deadline => {
+                    return Err(Failed::NotSent("login timed out while polling"));
+                }
+                LoginStep::Again => sleep(POLL_PAUSE_MAX).await,
+                LoginStep::Done(session) => return Ok(session),
             }
         }
     }

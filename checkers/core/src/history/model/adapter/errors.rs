@@ -7,6 +7,10 @@ pub const REFUSED: &str = "no login: ";
 /// sends it too, so a run that is starting waits for it to end.
 pub const UNAUTHORIZED: &str = "unauthorized: ";
 
+/// How the error of a failed dequeue ends if it may have received a message that it did not
+/// acknowledge.
+pub const MAY_HAVE_RECEIVED: &str = "; a message may have been received";
+
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ErrorKind<'a> {
     /// With what the server said.

@@ -203,6 +203,35 @@ fn a_login_of_several_requests_passes_on_its_values_and_cookies() {
 }
 
 #[test]
+fn a_login_polls_and_tells_success_from_refusal_like_an_operation() {
+    static POLLS: AtomicU32 = AtomicU32::new(0);
+    let respond: fn(&str) -> Vec<u8> = |head| match head.split(' ').nth(1).unwrap_or_default() {
+        "/approved" if POLLS.fetch_add(1, Ordering::Relaxed) < 2 => response(202, "", ""),
+        "/approved" => response(200, "Set-Cookie: id=1\r\n", r#"{"ok": true}"#),
+        "/declined" => response(200, "", r#"{"ok": false, "message": "locked"}"#),
+        "/unlisted" => response(200, "", r#"{"token": "abc"}"#),
+        _ => response(200, "", "7"),
+    };
+    for (path, expected) in [
+        ("/approved", Outcome::Ok(Datum::Int(7))),
+        ("/declined", Outcome::Fail("no login: status 200: locked".into())),
+        (
+            "/unlisted",
+            Outcome::Fail("the login returned status 200, but not as `ok` lists it".into()),
+        ),
+    ] {
+        let mut file = file_with_login(path);
+        let login = json!({
+            "send": format!("POST {path}"), "ok": ["200 /ok=true"], "fail": ["200 /ok=false"],
+            "again": 202, "session": {"Cookie": "{cookies}"},
+        });
+        file.client.set("login", login);
+        assert_eq!(read_as(&file, serve(4, respond)), expected);
+    }
+    assert_eq!(POLLS.load(Ordering::Relaxed), 3);
+}
+
+#[test]
 fn a_refused_login_is_told_from_a_server_that_is_down() {
     let server = serve(9, |head| match head.split(' ').nth(1) {
         Some("/wrong") => response(403, "", r#"{"message":"no such user"}"#),

@@ -2,6 +2,7 @@
 
 use super::{DRIVER, PATIENCE, SystemFile, perform, response, serve};
 use crate::drivers::ClientDriver;
+use checkers_core::history::model::adapter::errors::MAY_HAVE_RECEIVED;
 use checkers_core::history::{Datum, Op, Outcome};
 use serde_json::{Value, json};
 use std::sync::atomic::{AtomicU32, Ordering};
@@ -114,6 +115,26 @@ fn a_result_can_come_from_an_earlier_response_which_can_also_end_the_operation()
     assert_eq!(perform(&file, server, &read, PATIENCE), Outcome::Ok(Datum::Int(8)));
     let absent = serve(1, |_| response(404, "", ""));
     assert_eq!(perform(&file, absent, &read, PATIENCE), Outcome::Ok(Datum::Nil));
+}
+
+#[test]
+fn a_failed_dequeue_says_whether_it_may_have_received_a_message() {
+    let file = file(json!({"enqueue": {"send": "POST /", "ok": 200}, "dequeue": {
+        "send": "POST /receive", "read-only": true, "ok": 200, "fail": 503,
+        "then": {"send": "POST /ack", "ok": 204},
+    }}));
+    let dequeue = Op { f: "dequeue", key: Some(3), value: Datum::Nil };
+    let responses: [(fn(&str) -> Vec<u8>, bool); 3] = [
+        (|_| response(503, "", ""), false),
+        (|_| Vec::new(), true),
+        // The connection for the acknowledgment is refused.
+        (|_| response(200, "", "7"), true),
+    ];
+    for (respond, expected) in responses {
+        let outcome = perform(&file, serve(1, respond), &dequeue, PATIENCE);
+        let Outcome::Fail(error) = outcome else { panic!("{outcome:?}") };
+        assert_eq!(error.ends_with(MAY_HAVE_RECEIVED), expected, "{error}");
+    }
 }
 
 #[test]
