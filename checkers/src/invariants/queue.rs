@@ -17,6 +17,7 @@ use super::Complaints;
 use super::reading::{Dense, Done, Doubts, Names, operations};
 use super::shape::Item;
 use super::subject::show;
+use checkers_core::history::model::adapter::errors::MAY_HAVE_RECEIVED;
 use checkers_core::history::pairing::Operation;
 use checkers_core::history::{EventType, History, Symbol, Value};
 use checkers_core::nearly_sorted::NearlySorted;
@@ -64,6 +65,8 @@ pub(super) struct Queue {
     pub(super) unknown_takes: u64,
     /// Drains of unknown result: nobody knows how much they took.
     pub(super) unknown_drains: u64,
+    /// Failed dequeues that may have received a message, which then came back later.
+    pub(super) unacknowledged_takes: usize,
     /// The last operation that found it empty.
     pub(super) emptied: Option<Operation>,
 }
@@ -208,6 +211,8 @@ impl<'h> Queues<'h> {
                 let error = error.map_or("", |error| history.text(error));
                 if ["empty", "exhausted"].contains(&error.trim_start_matches(':')) {
                     self.queue(done).emptied = Some(done.op);
+                } else if error.ends_with(MAY_HAVE_RECEIVED) {
+                    self.queue(done).unacknowledged_takes += 1;
                 }
             }
             _ => self.queue(done).unknown_takes += 1,

@@ -1,6 +1,7 @@
 //! Checks a queue or a log against a [`DeliveryClaim`].
 //!
-//! * `unexpected`: delivered, but not sent before, or its send failed. No claim allows that.
+//! * `unexpected`: delivered, but not sent before, or its send failed or named another offset. No
+//!   claim allows that.
 //! * `duplicated`: dequeued twice, or polled at two offsets.
 //! * `lost`: acknowledged, and not delivered although the final reads reached the end.
 //! * `out-of-order`: see [`order`].
@@ -9,6 +10,7 @@
 //! O(n log n) time.
 
 mod claim;
+mod offsets;
 mod order;
 #[cfg(test)]
 mod tests;
@@ -50,6 +52,9 @@ impl DeliveryClaim {
     ) -> Judgement {
         let mut complaints = Complaints::new(history);
         queues.complain_of_unexpected(history, &mut complaints);
+        if queues.are_logs {
+            offsets::complain(history, queues, &mut complaints);
+        }
         if !self.allows_duplicates() {
             queues.complain_of_duplicates(history, &mut complaints);
         }

@@ -45,12 +45,14 @@ pub(super) fn complain(
         overtaken.extend(pairs.map(|pair| (pair.0.message.put.op.invoke_index(), pair)));
     }
     // If messages may be delivered again, an indeterminate dequeue may have been a first delivery.
+    // Under any claim, a message loses its place if it is received and not acknowledged.
     let mut excuses = FxHashMap::default();
     for (earlier, later) in overtaken.into_values() {
         let queue = earlier.message.life.queue;
         let left = excuses.entry(queue).or_insert_with(|| {
-            let state = queues.queues.get(&queue).filter(|_| claim.allows_duplicates());
-            state.map_or(0, |it| it.unknown_consumption())
+            let state = queues.queues.get(&queue).copied().unwrap_or_default();
+            let unknown = if claim.allows_duplicates() { state.unknown_consumption() } else { 0 };
+            unknown.saturating_add(state.unacknowledged_takes)
         });
         if *left > 0 {
             *left -= 1;

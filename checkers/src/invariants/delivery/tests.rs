@@ -3,6 +3,7 @@
 use super::super::reading::tests::history;
 use super::DeliveryClaim;
 use checkers_core::history::History;
+use checkers_core::history::model::adapter::errors::MAY_HAVE_RECEIVED;
 use checkers_core::verdict::{Judgement, Verdict};
 use proptest::prelude::*;
 
@@ -67,6 +68,24 @@ fn an_indeterminate_dequeue_excuses_one_message() {
 }
 
 #[test]
+fn a_message_that_was_received_and_not_acknowledged_may_be_late_but_not_lost() {
+    for (error, later, expected) in [
+        (format!("timeout{MAY_HAVE_RECEIVED}"), "[2,1]", "valid"),
+        (format!("timeout{MAY_HAVE_RECEIVED}"), "[2]", "invalid"),
+        ("connection refused".to_owned(), "[2,1]", "invalid"),
+    ] {
+        // The error follows the value in the event's JSON.
+        let history = history(&format!(
+            "{}3 invoke dequeue null\n3 fail dequeue null,\"error\":\"{error}\"\n{}",
+            sequential("1 enqueue 1 ok 1; 1 enqueue 2 ok 2"),
+            sequential(&format!("2 drain null ok {later}"))
+        ));
+        let claim = DeliveryClaim::from_name("exactly-once+total-order").unwrap();
+        assert_eq!(claim.check_queues("", &history).verdict.word(), expected, "{error} {later}");
+    }
+}
+
+#[test]
 fn a_drain_has_an_order_of_its_own() {
     let text = sequential("1 enqueue 1 ok 1; 1 enqueue 2 ok 2; 2 drain null ok [2,1]");
     assert_eq!(verdicts(DeliveryClaim::check_queues, &text), "iiv iiv iiv");
@@ -74,20 +93,26 @@ fn a_drain_has_an_order_of_its_own() {
 
 #[test]
 fn a_log_breaks_exactly_the_claims_that_forbid_its_defect() {
-    for (from, entries, expected) in [
-        (0, "[[0,1],[1,2],[2,3]]", "vvv vvv vvv"),
-        (0, "[[0,1],[1,2],[2,1],[3,3]]", "iii vvv iii"),
-        (0, "[[0,1],[2,3]]", "iii iii vvv"),
-        (0, "[[0,3],[1,1],[2,2]]", "ivv ivv ivv"),
-        (0, "[[0,2],[1,1],[2,3]]", "iiv iiv iiv"),
-        (1, "[[1,2],[2,3]]", "uuu uuu vvv"),
+    for (from, [first, second, third], entries, expected) in [
+        (0, [0, 1, 2], "[[0,1],[1,2],[2,3]]", "vvv vvv vvv"),
+        (0, [0, 1, 3], "[[0,1],[1,2],[2,1],[3,3]]", "iii vvv iii"),
+        (0, [2, 1, 3], "[[0,1],[1,2],[2,1],[3,3]]", "iii vvv iii"),
+        (0, [0, 1, 2], "[[0,1],[2,3]]", "iii iii vvv"),
+        (0, [1, 2, 0], "[[0,3],[1,1],[2,2]]", "ivv ivv ivv"),
+        (0, [1, 0, 2], "[[0,2],[1,1],[2,3]]", "iiv iiv iiv"),
+        (1, [0, 1, 2], "[[1,2],[2,3]]", "uuu uuu vvv"),
+        // The appends return wrong offsets, which are taken or beyond the end.
+        (0, [0, 0, 0], "[[0,1],[1,2],[2,3]]", "iii iii iii"),
+        (0, [0, 1, 9], "[[0,1],[1,2],[2,3]]", "iii iii iii"),
+        // A copy of the entry may be in the part that was not read.
+        (1, [1, 0, 3], "[[1,1],[2,2],[3,3]]", "vvv vvv vvv"),
     ] {
         let last = entries.trim_end_matches(']').rsplit('[').next().unwrap();
         let end = last.split(',').next().unwrap().parse::<u32>().unwrap() + 1;
         // A second poll of the same offsets is no duplicate.
         let text = sequential(&format!(
-            "1 append 1 ok 0; 1 append 2 ok 1; 2 append 3 ok 2; 3 poll {from} ok {entries}; \
-             4 poll {from} ok {entries}; 4 poll {end} ok []"
+            "1 append 1 ok {first}; 1 append 2 ok {second}; 2 append 3 ok {third}; \
+             3 poll {from} ok {entries}; 4 poll {from} ok {entries}; 4 poll {end} ok []"
         ));
         assert_eq!(verdicts(DeliveryClaim::check_logs, &text), expected, "{entries}");
     }

@@ -52,7 +52,7 @@ ok   = [200, 201, 204]
 # Receive a message, and then acknowledge it. `done` is the response for an empty queue.
 [client.dequeue]
 send      = "POST /queues/{key}/receive"
-read-only = true  # an unacknowledged message comes back, but later: remove this to claim an order
+read-only = true  # a message that is not acknowledged stays in the queue
 ok        = [200]
 done      = { 204 = "nil" }
 saves     = { id = "{body:/id}", message = "{body:/message}" }
