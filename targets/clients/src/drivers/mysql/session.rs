@@ -6,6 +6,7 @@ use super::super::typed_request::TypedRequest;
 use super::errors::SqlError;
 use crate::description::Isolation;
 use futures_util::FutureExt;
+use mysql_async::consts::StatusFlags;
 use mysql_async::prelude::Queryable;
 use mysql_async::{Conn, OptsBuilder};
 use std::panic::AssertUnwindSafe;
@@ -130,6 +131,12 @@ impl Session {
         parse(&self.query("SELECT version()").await?, |rows| rows.first()?.first()?.clone())
     }
 
+    /// What the server said with its last response.
+    fn is_in_transaction(&self) -> bool {
+        let status = self.connection.last_ok_packet().map(|packet| packet.status_flags());
+        status.is_some_and(|flags| flags.contains(StatusFlags::SERVER_STATUS_IN_TRANS))
+    }
+
     /// Whether the last operation has come as far as its commit.
     pub(super) fn may_have_committed(&self) -> bool {
         self.has_sent_commit
@@ -148,8 +155,8 @@ impl Session {
         let sql = &variety.sql;
         self.has_sent_commit = false;
         self.query(sql.own_begin().as_deref().unwrap_or("START TRANSACTION")).await?;
-        // The user's statement need not open a transaction, so any later one may commit.
-        self.has_sent_commit = sql.own_begin().is_some();
+        // If the user's statement has opened no transaction, any later one may commit.
+        self.has_sent_commit = sql.own_begin().is_some() && !self.is_in_transaction();
         let reply = match request {
             TypedRequest::Plain(Request::Txn(TxnRequest(steps))) => {
                 variety.run(self, steps).await?

@@ -14,7 +14,7 @@ use super::address::Address;
 use super::errors::{OpenError, Refusal};
 use super::rows::Rows;
 use super::schema;
-use super::stream::{Ration, Stream};
+use super::stream::{Reception, Stream};
 use crate::description::Isolation;
 use targets_core::interfaces::bank::BankRequest;
 use targets_core::interfaces::kv::KvRequest;
@@ -61,7 +61,7 @@ pub(super) enum Progress {
 #[derive(Debug)]
 pub(super) struct Session {
     client: Client,
-    ration: Ration,
+    reception: Reception,
     /// The statements that begin a transaction.
     begin: String,
     commit: String,
@@ -85,7 +85,7 @@ impl Session {
         variety: &Variety,
         needs_tables: bool,
     ) -> Result<Self, OpenError> {
-        let (stream, ration) = Stream::new(socket);
+        let (stream, reception) = Stream::new(socket);
         let login = address.config.connect_raw(stream, NoTls).await;
         let (client, connection) = login.map_err(|error| OpenError::Login(error.into()))?;
         let driving = async {
@@ -101,7 +101,7 @@ impl Session {
         let begin = format!("BEGIN ISOLATION LEVEL {level}");
         let [commit, rollback] =
             [Statement::Commit, Statement::Rollback].map(|it| variety.sql.text(it));
-        let mut session = Self { client, ration, begin, commit, rollback, connection };
+        let mut session = Self { client, reception, begin, commit, rollback, connection };
         if !needs_tables {
             return Ok(session);
         }
@@ -147,13 +147,13 @@ impl Session {
 
     /// Deletes the row of a key; without one, the accounts.
     pub(super) async fn remove(&self, variety: &Variety, key: Option<i64>) -> Result<(), Refusal> {
-        self.ration.renew();
+        self.reception.renew();
         self.query(&variety.removal(key)).await.map(drop)
     }
 
     /// The timeline of a primary, which each promotion increases; nothing on a standby.
     pub(super) async fn timeline(&self) -> Result<Option<i64>, Refusal> {
-        self.ration.renew();
+        self.reception.renew();
         let query = "SELECT CASE WHEN pg_is_in_recovery() THEN -1 ELSE \
                      ('x' || left(pg_walfile_name(pg_current_wal_lsn()), 8))::bit(32)::bigint END";
         Ok(Some(self.query(query).await?.integer()?).filter(|timeline| *timeline >= 0))
@@ -161,7 +161,7 @@ impl Session {
 
     /// The product and its version, without the platform and the compiler.
     pub(super) async fn version(&self) -> Result<String, Refusal> {
-        self.ration.renew();
+        self.reception.renew();
         self.query("SELECT split_part(version(), ' on ', 1)").await?.text()
     }
 
@@ -177,7 +177,7 @@ impl Session {
         request: &TypedRequest,
         progress: &mut Progress,
     ) -> Result<Reply, Refusal> {
-        self.ration.renew();
+        self.reception.renew();
         let request = match request {
             TypedRequest::Plain(request) => request,
             TypedRequest::Range(request) => {
@@ -223,8 +223,8 @@ impl Session {
 
     async fn begin(&self, sql: &Sql, progress: &mut Progress) -> Result<(), Refusal> {
         self.client.batch_execute(&self.begin).await?;
-        // The user's statement need not open a transaction, so any later one may commit.
-        if sql.own_begin().is_some() {
+        // If the user's statement has opened no transaction, any later one may commit.
+        if sql.own_begin().is_some() && !self.reception.is_in_transaction() {
             *progress = Progress::Committing;
         }
         Ok(())

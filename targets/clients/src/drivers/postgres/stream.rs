@@ -8,7 +8,7 @@ use std::io;
 use std::net::IpAddr;
 use std::pin::Pin;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::task::{Context, Poll};
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt, ReadBuf};
 use tokio::net::TcpStream;
@@ -22,6 +22,9 @@ const BEGINNINGS: [u8; 4] = *b"ENRv";
 
 /// What is said of a server that begins with something else.
 pub(super) const NO_POSTGRES: &str = "the server does not speak the PostgreSQL protocol";
+
+/// `ReadyForQuery`: its kind, its length and its status.
+const READY_IN_TRANSACTION: &[u8] = b"Z\0\0\0\x05T";
 
 /// `SSLRequest`: its length, and its code in place of a protocol version.
 const SSL_REQUEST: [u8; 8] = [0, 0, 0, 8, 0x04, 0xd2, 0x16, 0x2f];
@@ -43,14 +46,39 @@ pub(super) async fn negotiate(
     Ok(secure(socket, ip, tls).await?)
 }
 
-/// How much a server may still send.
+/// What a session shares with its stream.
 #[derive(Clone, Debug)]
-pub(super) struct Ration(Arc<AtomicUsize>);
+pub(super) struct Reception(Arc<Counters>);
 
-impl Ration {
+#[derive(Debug)]
+struct Counters {
+    /// How much the server may still send.
+    bytes_left: AtomicUsize,
+    last_bytes: AtomicU64,
+}
+
+impl Reception {
     /// Another operation begins.
     pub(super) fn renew(&self) {
-        self.0.store(ANSWER_BYTES_MAX, Ordering::Relaxed);
+        self.0.bytes_left.store(ANSWER_BYTES_MAX, Ordering::Relaxed);
+    }
+
+    /// Whether the server ended its last response by saying that a transaction is open. The driver
+    /// does not expose that.
+    pub(super) fn is_in_transaction(&self) -> bool {
+        self.0.last_bytes.load(Ordering::Relaxed).to_be_bytes().ends_with(READY_IN_TRANSACTION)
+    }
+
+    fn add(&self, bytes: &[u8]) -> io::Result<()> {
+        let Counters { bytes_left, last_bytes } = &*self.0;
+        let left = bytes_left.load(Ordering::Relaxed).checked_sub(bytes.len());
+        let left = left.ok_or_else(|| io::Error::other("the response is too long"))?;
+        bytes_left.store(left, Ordering::Relaxed);
+        let end = &bytes[bytes.len().saturating_sub(size_of::<u64>())..];
+        let earlier = last_bytes.load(Ordering::Relaxed);
+        let last = end.iter().fold(earlier, |last, byte| last << 8 | u64::from(*byte));
+        last_bytes.store(last, Ordering::Relaxed);
+        Ok(())
     }
 }
 
@@ -58,14 +86,15 @@ impl Ration {
 #[derive(Debug)]
 pub(super) struct Stream {
     socket: Transport,
-    ration: Ration,
+    reception: Reception,
     is_new: bool,
 }
 
 impl Stream {
-    pub(super) fn new(socket: Transport) -> (Self, Ration) {
-        let ration = Ration(Arc::new(AtomicUsize::new(ANSWER_BYTES_MAX)));
-        (Self { socket, ration: ration.clone(), is_new: true }, ration)
+    pub(super) fn new(socket: Transport) -> (Self, Reception) {
+        let counters = Counters { bytes_left: ANSWER_BYTES_MAX.into(), last_bytes: 0.into() };
+        let reception = Reception(Arc::new(counters));
+        (Self { socket, reception: reception.clone(), is_new: true }, reception)
     }
 }
 
@@ -84,10 +113,7 @@ impl AsyncRead for Stream {
                 return Poll::Ready(Err(io::Error::other(NO_POSTGRES)));
             }
         }
-        let left = self.ration.0.load(Ordering::Relaxed).checked_sub(read.len());
-        let left = left.ok_or_else(|| io::Error::other("the response is too long"))?;
-        self.ration.0.store(left, Ordering::Relaxed);
-        Poll::Ready(Ok(()))
+        Poll::Ready(self.reception.add(read))
     }
 }
 
