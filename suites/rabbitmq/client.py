@@ -2,8 +2,9 @@
 
     client.py ADDRESS QUEUE-TYPE    a queue for each key, which can also be used as a set
 
-A message that was confirmed is in the queue. Any other answer, and silence: nobody knows. A read
-takes all messages, and closes its channel, which puts them back.
+A message that was confirmed is in the queue. An error is indeterminate only once a message or an
+acknowledgment may have been sent. A read takes all messages, and closes its channel, which puts
+them back.
 """
 
 import json
@@ -14,6 +15,8 @@ from pika.exceptions import AMQPError
 
 address, kind = sys.argv[1:]
 connection = publisher = None
+# Whether the current operation has come to the request that changes its queue.
+may_have_effect = False
 
 
 def connect():
@@ -38,7 +41,8 @@ def disconnect():
 
 def perform(f, key, value):
     """What became of the operation."""
-    queue = f"k{key}"
+    global may_have_effect
+    queue, may_have_effect = f"k{key}", False
     if connection is None:
         connect()
     arguments = {"x-queue-type": kind}
@@ -50,10 +54,12 @@ def perform(f, key, value):
     if f == "dequeue":
         delivery, _, body = publisher.basic_get(queue)
         if delivery:
+            may_have_effect = True
             publisher.basic_ack(delivery.delivery_tag)
         return {"type": "ok", "value": int(body) if delivery else None}
     if f in ("add", "enqueue"):
         lasting = pika.BasicProperties(delivery_mode=2)
+        may_have_effect = True
         publisher.basic_publish("", queue, str(value), lasting, mandatory=True)
         return {"type": "ok"}
     reader, elements = connection.channel(), set()
@@ -71,7 +77,7 @@ for line in sys.stdin:
     try:
         outcome = perform(op["f"], op["key"], op["value"])
     except (AMQPError, OSError) as error:
-        outcome = {"type": "info", "error": repr(error)}
+        outcome = {"type": "info" if may_have_effect else "fail", "error": repr(error)}
     print(json.dumps({"id": op["id"]} | outcome), flush=True)
-    if outcome["type"] == "info":
+    if outcome["type"] != "ok":
         disconnect()

@@ -29,6 +29,10 @@ use checkers_core::verdict::Judgement;
 const CHECKER: &str = "delivery";
 
 impl DeliveryClaim {
+    /// The figure of the missing messages that indeterminate dequeues have excused.
+    #[doc(hidden)]
+    pub const EXCUSED: &str = "missing after indeterminate dequeues";
+
     /// Checks a history of `enqueue`, `dequeue` and `drain`.
     pub fn check_queues(self, sentence: &str, history: &History) -> Judgement {
         let mut doubts = Doubts::default();
@@ -58,9 +62,10 @@ impl DeliveryClaim {
         if !self.allows_duplicates() {
             queues.complain_of_duplicates(history, &mut complaints);
         }
-        if !self.allows_loss() {
-            complain_of_losses(history, queues, &mut complaints, &mut doubts);
-        }
+        let excused = match self.allows_loss() {
+            true => 0,
+            false => complain_of_losses(history, queues, &mut complaints, &mut doubts),
+        };
         order::complain(self, history, queues, &mut complaints, &mut doubts);
         let (sent, delivered) = queues.counts();
         if delivered == 0 {
@@ -68,7 +73,8 @@ impl DeliveryClaim {
         }
         let repeated: usize = queues.lives().map(|it| it.takes.len().saturating_sub(1)).sum();
         let figures = [("sent", sent), ("delivered", delivered), ("delivered again", repeated)];
-        let figures = figures.map(|(name, count)| (name.to_owned(), count.to_string())).to_vec();
+        let figures = figures.into_iter().chain((excused > 0).then_some((Self::EXCUSED, excused)));
+        let figures = figures.map(|(name, count)| (name.to_owned(), count.to_string())).collect();
         let functions = match queues.are_logs {
             true => &["append", "poll"],
             false => Invariant::TotalQueue.functions(),
@@ -86,15 +92,17 @@ fn final_reads_from(history: &History) -> usize {
     start(Phase::Settle).or(start(Phase::FinalReads)).unwrap_or(unfinished)
 }
 
+/// Returns how many losses indeterminate dequeues have excused.
 fn complain_of_losses(
     history: &History,
     queues: &Queues<'_>,
     complaints: &mut Complaints<'_>,
     doubts: &mut Doubts,
-) {
-    let (mut certain, mut unread) = (Vec::new(), 0);
+) -> usize {
+    let (mut certain, mut unread, mut excused) = (Vec::new(), 0, 0);
     for (queue, Missing { lost, left }) in total_queue::missing(queues, final_reads_from(history)) {
         let state = queues.queues.get(&queue).copied().unwrap_or_default();
+        excused += lost.len().min(state.unknown_consumption());
         certain.extend(lost.into_iter().skip(state.unknown_consumption()));
         unread += left;
     }
@@ -115,4 +123,5 @@ fn complain_of_losses(
             format!("{} was acknowledged, but {fate}", queues.show(&life))
         });
     }
+    excused
 }

@@ -62,6 +62,10 @@ fn a_queue_breaks_exactly_the_claims_that_forbid_its_defect() {
 #[test]
 fn an_indeterminate_dequeue_excuses_one_message() {
     assert_eq!(queue(&["info", "2", "3", "null"]), "vvv vvv vvv");
+    let text = "1 enqueue 1 ok 1; 1 enqueue 2 ok 2; 2 dequeue null info null; 3 drain null ok [2]";
+    let claim = DeliveryClaim::from_name("at-least-once").unwrap();
+    let figures = claim.check_queues("", &history(&sequential(text))).figures;
+    assert!(figures.contains(&(DeliveryClaim::EXCUSED.to_owned(), "1".to_owned())), "{figures:?}");
     assert_eq!(queue(&["info", "3", "null"]), "iii iii vvv");
     assert_eq!(queue(&["info", "2", "1", "3", "null"]), "iiv vvv iiv");
     assert_eq!(queue(&["info", "3", "2", "1", "null"]), "iiv ivv iiv");

@@ -274,6 +274,7 @@ impl Trial<'_> {
         later.note(Reason::KeptData, data.conclude(&judged.verdict));
         later.not_tested(Reason::EnvironmentLimit, warnings::missed_syncs(&judged.verdict, run));
         later.not_tested(Reason::NotInjected, warnings::untested_syncing(case, &judged.judgements));
+        later.not_tested(Reason::Other, warnings::excused_losses(&judged.judgements));
         super::runner::disks::conclude(case, run, &judged.verdict, &mut later);
         later.not_tested(
             Reason::EnvironmentLimit,

@@ -10,6 +10,7 @@ use crate::verdict::checks::SYNCING;
 use crate::verdict::fault_coverage::FaultCoverage;
 use crate::verdict::records::ModelResult;
 use crate::verdict::watch::Watch;
+use checkers::invariants::DeliveryClaim;
 use checkers::logins::Rejection;
 use checkers::recovery::{Capability, Probes};
 use checkers_core::crashes::{Incident, Ruling};
@@ -167,6 +168,15 @@ pub(super) fn untested_syncing(case: &TestCase, judgements: &[Judgement]) -> Opt
         .then(|| format!("whether writes are synced, because the run had no power failure{remedy}"))
 }
 
+/// What a pass of `delivery` does not say.
+pub(super) fn excused_losses(judgements: &[Judgement]) -> Option<String> {
+    let text = "whether the messages that were never delivered are lost, because indeterminate \
+                dequeues may have consumed them; a client has to report `fail` if it has sent no \
+                acknowledgment";
+    let mut figures = judgements.iter().flat_map(|it| &it.figures);
+    figures.any(|(name, _)| name == DeliveryClaim::EXCUSED).then(|| text.to_owned())
+}
+
 /// A limit of the disks that may be the cause of a violation.
 pub(super) fn missed_syncs(verdict: &Verdict, run: &RunDir) -> Option<String> {
     let text = "sync and syncfs could not be intercepted on every node, or in the commands that \
@@ -302,6 +312,12 @@ pub(super) fn of_history(
         Reason::Other,
         (case.spec.opening && has_isolated_leader && has_one_leader).then(|| failover.to_owned()),
     );
+    let has_isolated_each = model.observed_faults().any(|it| it.name == "partition-node");
+    let of_standbys = "a failover to a standby, because an isolation waits for one only if the \
+                       leader is known; add [leader] to the system file";
+    let may_lack_failover =
+        case.spec.opening && has_isolated_each && model.leaders.is_empty() && !standbys.is_empty();
+    found.not_tested(Reason::Other, may_lack_failover.then(|| of_standbys.to_owned()));
     add_incidents(&mut found, case, history);
     let unconfirmed = Probes::all_in(history).flat_map(|(_, it)| it.unconfirmed);
     let functions = unconfirmed.filter_map(|it| match it.capability {

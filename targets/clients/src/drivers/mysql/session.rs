@@ -133,7 +133,7 @@ impl Session {
 
     /// What the server said with its last response.
     fn is_in_transaction(&self) -> bool {
-        let status = self.connection.last_ok_packet().map(|packet| packet.status_flags());
+        let status = self.connection.last_ok_packet().map(mysql_async::OkPacket::status_flags);
         status.is_some_and(|flags| flags.contains(StatusFlags::SERVER_STATUS_IN_TRANS))
     }
 

@@ -124,7 +124,8 @@ fn a_failed_dequeue_says_whether_it_may_have_received_a_message() {
         "then": {"send": "POST /ack", "ok": 204},
     }}));
     let dequeue = Op { f: "dequeue", key: Some(3), value: Datum::Nil };
-    let responses: [(fn(&str) -> Vec<u8>, bool); 3] = [
+    type Respond = fn(&str) -> Vec<u8>;
+    let responses: [(Respond, bool); 3] = [
         (|_| response(503, "", ""), false),
         (|_| Vec::new(), true),
         // The connection for the acknowledgment is refused.
