@@ -30,7 +30,8 @@ const FAILURES_MIN: u64 = 20;
 const SLOW_FAILURE_NS: u64 = SECOND_NS / 2;
 const SLOW_FAILURE_WEIGHT: u64 = 5;
 
-/// An outage that begins so soon after a fault is its consequence. A later one may last as long.
+/// An outage that begins so close to a fault is its consequence, even if a brief stall has come
+/// first. A later one may last as long.
 const AFTERMATH_NS: u64 = 3 * SECOND_NS;
 
 /// The fault-free time that a system may take to recover from a fault.
@@ -150,7 +151,7 @@ impl Outage {
         if self.span.1 < timeline.first_fault_ns {
             return if self.is_contention { AFTERMATH_NS } else { 0 };
         }
-        let beginning = (self.span.0.saturating_sub(AFTERMATH_NS), self.span.0 + SECOND_NS);
+        let beginning = (self.span.0.saturating_sub(AFTERMATH_NS), self.span.0 + AFTERMATH_NS);
         let is_near_fault = timeline.fault_free_ns(beginning) < length(beginning);
         if is_near_fault { RECOVERY_NS } else { AFTERMATH_NS }
     }
@@ -406,6 +407,14 @@ mod tests {
     fn why(judgement: Judgement) -> String {
         let Verdict::Unknown { why } = judgement.verdict else { panic!("{judgement:?}") };
         why
+    }
+
+    #[test]
+    fn a_stall_just_before_a_fault_does_not_make_its_outage_unexplained() {
+        for (stalls_at_ms, expected) in [(3500, "valid"), (1500, "unknown")] {
+            let is_up = |ms| !(stalls_at_ms..28_000).contains(&ms);
+            assert_eq!(judge(&[5..6, 29..30], is_up, None).verdict.word(), expected);
+        }
     }
 
     #[test]
