@@ -2,8 +2,6 @@
 
 use checkers_core::history::pairing::Operation;
 use checkers_core::history::{Datum, Event, EventType, History};
-use checkers_core::ranges::{RangeRequest, SCAN, entries};
-use checkers_core::sorting::SharedSort;
 use serde_json::Value;
 use std::collections::BTreeMap;
 
@@ -43,57 +41,6 @@ impl Access {
 
 /// In the order of their invocations.
 pub(crate) type AccessesByKey = BTreeMap<i64, Vec<Access>>;
-
-#[derive(Debug, thiserror::Error)]
-#[error(
-    "event {0}: expected a read, write, cas, delete, scan or batch, with integer keys and values"
-)]
-pub(crate) struct Unsupported(usize);
-
-pub(crate) fn by_key(history: &History) -> Result<AccessesByKey, Unsupported> {
-    let (mut keys, mut scans) = (AccessesByKey::new(), Vec::new());
-    for &op in history.operations() {
-        let (invoke, outcome) = (&history.events()[op.invoke_index()], op.outcome(history));
-        let (f, unsupported) = (history.text(invoke.f), Unsupported(op.invoke_index()));
-        let result = || op.complete_index().map(|at| history.datum(history.events()[at].value));
-        let access = |reads, writes| Access { op, outcome, reads, writes, is_of_scan: f == SCAN };
-        let mut add = |key, access| keys.entry(key).or_default().push(access);
-        let key = invoke.key.and_then(|key| history.text(key).parse().ok());
-        match (RangeRequest::of_event(history, invoke), key) {
-            _ if outcome != EventType::Ok && matches!(f, "read" | SCAN) => {}
-            (Some(RangeRequest::Scan(from, to)), _) => {
-                let found =
-                    BTreeMap::from_iter(result().as_ref().and_then(entries).ok_or(unsupported)?);
-                found.keys().for_each(|key| _ = keys.entry(*key).or_default());
-                scans.push((access(None, None), from..to.max(from), found));
-            }
-            (Some(update), _) => {
-                update
-                    .changes()
-                    .into_iter()
-                    .for_each(|(key, value)| add(key, access(None, Some(value))));
-            }
-            (None, Some(key)) => match (f, history.datum(invoke.value), result()) {
-                ("read", _, Some(Datum::Nil)) => add(key, access(Some(None), None)),
-                ("read", _, Some(Datum::Int(value))) => add(key, access(Some(Some(value)), None)),
-                ("write", Datum::Int(value), _) => add(key, access(None, Some(Some(value)))),
-                ("cas", Datum::Pair(from, to), _) => {
-                    add(key, access(Some(Some(from)), Some(Some(to))));
-                }
-                _ => return Err(unsupported),
-            },
-            (None, None) => return Err(unsupported),
-        }
-    }
-    // A key that no operation names is absent throughout, so its reads need no check.
-    for (scan, range, found) in scans {
-        for (key, accesses) in keys.range_mut(range) {
-            accesses.push(Access { reads: Some(found.get(key).copied().flatten()), ..scan });
-        }
-    }
-    keys.values_mut().for_each(|accesses| accesses.shared_sort_by_key(Access::start));
-    Ok(keys)
-}
 
 /// An operation with the times and the outcome of the one that it is a part of.
 pub(super) struct Part {

@@ -1,6 +1,8 @@
 //! Checks each key as a register.
 
-use super::accesses::{Access, AccessesByKey, Part, project};
+use super::accesses::{Access, Part, project};
+use super::numbering::Numbering;
+use super::requests::Requests;
 use super::{Claims, WRONG_SCAN, absences, scans};
 use crate::consistency::{self, Consistency};
 use checkers_core::budget::Budget;
@@ -15,7 +17,7 @@ use serde_json::{Value, json};
 pub(super) fn check(
     claims: &Claims<'_>,
     history: &History,
-    keys: &AccessesByKey,
+    Requests { keys, numbering, .. }: &Requests,
     budget: &Budget<'_>,
 ) -> Judgement {
     let judgement = |verdict, figures| Judgement {
@@ -28,8 +30,11 @@ pub(super) fn check(
         for (key, accesses) in keys {
             let accesses =
                 Vec::from_iter(accesses.iter().filter(|it| with_scans || !it.is_of_scan));
-            verdict = verdict.merge(check_key(claims, history, *key, &accesses, budget));
-            if matches!(verdict, Verdict::Invalid { .. }) {
+            verdict =
+                verdict.merge(check_key(claims, (history, numbering), *key, &accesses, budget));
+            if matches!(verdict, Verdict::Invalid { .. })
+                || verdict != Verdict::Valid && budget.stopped()
+            {
                 break;
             }
         }
@@ -52,12 +57,15 @@ pub(super) fn check(
 
 fn check_key(
     claims: &Claims<'_>,
-    history: &History,
+    (history, numbering): (&History, &Numbering),
     key: i64,
     accesses: &[&Access],
     budget: &Budget<'_>,
 ) -> Verdict {
-    let judge = |model, causes: &[Value]| check_register(model, history, accesses, causes, budget);
+    let judge = |model, causes: &[Value]| {
+        check_register(model, (history, numbering), accesses, causes, budget)
+    };
+    let key = numbering.recorded_key(key);
     let mut verdict = match Consistency::from_name(claims.model) {
         None => judge(None, &[]),
         weaker => absences::search(history, accesses, budget, &|causes| judge(weaker, causes)),
@@ -77,20 +85,25 @@ fn check_key(
 /// `causes` has the value that each read of the absent key counts as. By default that is nil.
 fn check_register(
     weaker: Option<Consistency>,
-    history: &History,
+    (history, numbering): (&History, &Numbering),
     accesses: &[&Access],
     causes: &[Value],
     budget: &Budget<'_>,
 ) -> Verdict {
     let mut causes = causes.iter().cloned();
+    let recorded = |value: Option<Option<i64>>| numbering.recorded_value(value.flatten());
     let to_part = |access: &&Access| {
         let (f, result) = match (access.reads, access.writes) {
             _ if access.outcome == EventType::Fail => return None,
-            (Some(None), _) => ("read", causes.next().unwrap_or_default()),
-            (None, _) if weaker.is_some() => ("write", access.unique_value()?),
-            (None, value) => ("write", json!(value)),
-            (value, None) => ("read", json!(value)),
-            (from, to) => ("cas", json!([from, to])),
+            (Some(None), None) => ("read", causes.next().unwrap_or_default()),
+            (None, Some(None)) if weaker.is_some() => ("write", access.unique_value()?),
+            (None, value) => ("write", recorded(value)),
+            (value, None) => ("read", recorded(value)),
+            // A compare-and-set that creates its key is also a read of the absent key.
+            (Some(None), to) if access.outcome == EventType::Ok => {
+                ("cas", json!([causes.next().unwrap_or_default(), recorded(to)]))
+            }
+            (from, to) => ("cas", json!([recorded(from), recorded(to)])),
         };
         let argument = if f == "read" { Value::Null } else { result.clone() };
         Some(Part { op: access.op, f, argument, result })

@@ -7,6 +7,9 @@ mod absences;
 pub(crate) mod accesses;
 mod atomicity;
 mod keys;
+mod numbering;
+mod requests;
+mod scanned;
 mod scans;
 #[cfg(test)]
 mod tests;
@@ -15,8 +18,11 @@ use accesses::AccessesByKey;
 use checkers_core::budget::Budget;
 use checkers_core::evidence_ops::evidence_at;
 use checkers_core::history::History;
-use checkers_core::ranges::CHECKER;
+use checkers_core::ranges::{BATCH, CHECKER};
 use checkers_core::verdict::{Evidence, Judgement, OrderEvidence, VIOLATED_FIGURE, Verdict};
+use requests::Requests;
+use scanned::Absences;
+use std::cell::RefCell;
 
 const LINEARIZABLE: &str = "linearizable";
 /// The violation of a scan that contradicts the other operations on a key.
@@ -72,30 +78,60 @@ pub fn check(
     history: &History,
     with_budget: WithBudget<'_>,
 ) -> Vec<Judgement> {
-    let keys = &match accesses::by_key(history) {
-        Ok(keys) => keys,
+    let requests = match Requests::of(history) {
+        Ok(requests) => RefCell::new(requests),
         Err(error) => return vec![claims.judgement(Verdict::Unknown { why: error.to_string() })],
     };
+    let prepared = with_budget(&|budget| {
+        let Requests { keys, scans, .. } = &mut *requests.borrow_mut();
+        let absences =
+            match claims.model == LINEARIZABLE && !claims.has_atomic_scans && !has_batches(history)
+            {
+                true => Absences::Decisive,
+                false => Absences::All { bytes_max: budget.bytes_max },
+            };
+        let error = scanned::add_reads(keys, scans, absences).err();
+        claims
+            .judgement(error.map_or(Verdict::Valid, |it| Verdict::Unknown { why: it.to_string() }))
+    });
+    if prepared.verdict != Verdict::Valid {
+        return vec![prepared];
+    }
+    let requests = &requests.into_inner();
     let of_keys = claims
         .constrains_reads()
-        .then(|| with_budget(&|budget| keys::check(claims, history, keys, budget)));
+        .then(|| with_budget(&|budget| keys::check(claims, history, requests, budget)));
     let are_valid = of_keys.iter().all(|it| it.verdict == Verdict::Valid);
-    let across = with_budget(&|budget| check_across_keys(claims, history, keys, are_valid, budget));
+    let across =
+        with_budget(&|budget| check_across_keys(claims, history, requests, are_valid, budget));
     of_keys.into_iter().chain([across]).collect()
+}
+
+/// What each operation does to each key. Nothing for another kind of history, or a huge one.
+pub(crate) fn accesses_by_key(history: &History) -> Option<AccessesByKey> {
+    let Requests { mut keys, scans, .. } = Requests::of(history).ok()?;
+    let all = Absences::All { bytes_max: Budget::default().bytes_max };
+    scanned::add_reads(&mut keys, &scans, all).ok().map(|()| keys)
+}
+
+fn has_batches(history: &History) -> bool {
+    let batch = history.symbols.get(BATCH);
+    history.operations().iter().any(|op| Some(op.f()) == batch)
 }
 
 /// Atomicity can be decided only if each key is consistent.
 fn check_across_keys(
     claims: &Claims<'_>,
     history: &History,
-    keys: &AccessesByKey,
+    requests: &Requests,
     are_keys_valid: bool,
     budget: &Budget<'_>,
 ) -> Judgement {
-    let is_strict = claims.model == LINEARIZABLE;
-    let of_weak_models =
-        || scans::unwritten_value(history, keys).or_else(|| scans::wrong_final_scan(history, keys));
-    match scans::misplaced_key(history)
+    let (keys, is_strict) = (&requests.keys, claims.model == LINEARIZABLE);
+    let of_weak_models = || {
+        scans::unwritten_value(history, requests).or_else(|| scans::wrong_final_scan(history, keys))
+    };
+    match scans::misplaced_key(requests)
         .or_else(|| (are_keys_valid && !is_strict).then(of_weak_models)?)
     {
         Some(violation) => violation.into_judgement(claims, history),

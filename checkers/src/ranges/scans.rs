@@ -1,36 +1,55 @@
 //! The rules for scans and reads that need no search.
 
 use super::accesses::{Access, AccessesByKey};
+use super::requests::{Requests, Scan};
 use super::{Violation, WRONG_SCAN};
 use checkers_core::history::notes::Phase;
 use checkers_core::history::{EventType, History};
-use checkers_core::ranges::{RangeRequest, entries};
+use checkers_core::ranges::Entry;
+use checkers_core::words::quoted;
 use rustc_hash::FxHashSet;
 
-/// A scan returns only keys of its range, each once and in ascending order.
-pub(super) fn misplaced_key(history: &History) -> Option<Violation> {
-    history.operations().iter().filter(|op| op.outcome(history) == EventType::Ok).find_map(|op| {
-        let request = RangeRequest::of_event(history, &history.events()[op.invoke_index()])?;
-        let RangeRequest::Scan(from, to) = request else { return None };
-        let found = entries(&history.datum(history.events()[op.complete_index()?].value))?;
-        let outside = found.iter().find(|(key, _)| !(from..to).contains(key));
-        let (name, what) = match (outside, found.windows(2).find(|it| it[0].0 >= it[1].0)) {
-            (Some((key, _)), _) => ("scan-bounds", format!("key {key}")),
-            (_, pair) => ("scan-order", format!("key {} after key {}", pair?[1].0, pair?[0].0)),
+/// How much of a key or a value a sentence quotes.
+const CHARS_MAX: usize = 80;
+
+/// A scan returns only keys of its range, each once and in its order, up to its limit.
+pub(super) fn misplaced_key(Requests { scans, numbering, .. }: &Requests) -> Option<Violation> {
+    let name_of = |key: i64| quoted(&numbering.recorded_key(key).to_string(), CHARS_MAX);
+    scans.iter().find_map(|Scan { op, bounds, limit, is_reversed, found }| {
+        let outside = found.iter().find(|(key, _)| !bounds.contains(key));
+        let is_misordered =
+            |it: &&[Entry]| if *is_reversed { it[0].0 <= it[1].0 } else { it[0].0 >= it[1].0 };
+        let (name, what) = match (outside, found.windows(2).find(is_misordered)) {
+            (Some((key, _)), _) => ("scan-bounds", format!("key {}", name_of(*key))),
+            (_, Some(pair)) => (
+                "scan-order",
+                format!("key {} after key {}", name_of(pair[1].0), name_of(pair[0].0)),
+            ),
+            _ => {
+                let limit = limit.filter(|limit| found.len() > *limit)?;
+                ("scan-bounds", format!("{} keys, although its limit is {limit}", found.len()))
+            }
         };
-        let sentence = format!("a scan of the keys from {from} to below {to} returned {what}");
+        let from = (bounds.start > i64::MIN).then(|| format!(" from {}", name_of(bounds.start)));
+        let to = (bounds.end < i64::MAX).then(|| format!(" to below {}", name_of(bounds.end)));
+        let [from, to] = [from, to].map(Option::unwrap_or_default);
+        let sentence = format!("a scan of the keys{from}{to} returned {what}");
         Some(Violation { name, invocations: vec![op.invoke_index()], sentence })
     })
 }
 
 /// However weak the consistency model is, a key holds only what was written to it.
-pub(super) fn unwritten_value(history: &History, keys: &AccessesByKey) -> Option<Violation> {
+pub(super) fn unwritten_value(history: &History, requests: &Requests) -> Option<Violation> {
+    let Requests { keys, numbering, .. } = requests;
     keys.iter().find_map(|(key, accesses)| {
         let possible = accesses.iter().filter(|it| it.outcome != EventType::Fail);
         let written = FxHashSet::from_iter(possible.filter_map(|it| it.writes?));
         accesses.iter().filter(|it| it.outcome == EventType::Ok).find_map(|read| {
             let (value, f) =
                 (read.reads?.filter(|it| !written.contains(it))?, history.text(read.op.f()));
+            let [value, key] =
+                [numbering.recorded_value(Some(value)), numbering.recorded_key(*key)]
+                    .map(|it| quoted(&it.to_string(), CHARS_MAX));
             let sentence =
                 format!("a {f} found {value} in key {key}, which no write has stored there");
             Some(Violation { name: "phantom", invocations: vec![read.start()], sentence })

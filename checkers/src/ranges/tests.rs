@@ -1,17 +1,23 @@
 //! Planted bugs, and random histories of a correct store.
 
+use super::requests::Requests;
+use super::scanned::{Absences, add_reads};
 use super::{Claims, check};
 use checkers_core::budget::Budget;
+use checkers_core::history::History;
 use checkers_core::history::import::{self, Format, ImportOptions};
 use proptest::prelude::*;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 
+fn history_of(events: Vec<Value>) -> History {
+    let text = Value::from(events).to_string();
+    import::read(text.as_bytes(), "", Format::Json, ImportOptions::default()).unwrap().history
+}
+
 /// The name of the violation, or else the verdict.
 fn judge(events: Vec<Value>, model: &str, has_atomic_scans: bool) -> String {
-    let text = Value::from(events).to_string();
-    let reading = import::read(text.as_bytes(), "", Format::Json, ImportOptions::default());
-    let (history, budget) = (&reading.unwrap().history, &Budget::default());
+    let (history, budget) = (&history_of(events), &Budget::default());
     let claims = &Claims { sentence: "", model, has_atomic_scans };
     let all = check(claims, history, &|check| check(budget));
     let worst = all.iter().find(|it| it.word() != "valid").unwrap_or(&all[0]);
@@ -83,6 +89,69 @@ fn each_planted_bug_has_its_name() {
     assert_eq!(judge(both, "linearizable", false), "torn-batch");
     let without_key = "batch - [[1,null],[2,21]] ?; scan - [1,3] [[2,20]]";
     assert_eq!(judge(without_key, "causal", true), "non-atomic-scan");
+}
+
+#[test]
+fn scans_have_text_keys_limits_and_directions() {
+    let writes = r#"write "b" "x" -; write "c" "y" -; write "ca" {"z":1} -"#;
+    for (argument, result, expected) in [
+        (r#"["a","ca"]"#, r#"[["b","x"],["c","y"]]"#, "valid"),
+        (r#"["a","ca"]"#, r#"[["b","x"],["c","x"]]"#, "invalid"),
+        (r#"{"from":"c"}"#, r#"[["c","y"],["ca",{"z":1}]]"#, "valid"),
+        (r#"{"limit":1}"#, r#"[["b","x"]]"#, "valid"),
+        (r#"{"limit":1}"#, r#"[["c","y"]]"#, "invalid"),
+        (r#"{"limit":2}"#, r#"[["b","x"]]"#, "invalid"),
+        (r#"{"limit":1}"#, r#"[["b","x"],["c","y"]]"#, "scan-bounds"),
+        (r#"{"limit":2,"reverse":true}"#, r#"[["ca",{"z":1}],["c","y"]]"#, "valid"),
+        (r#"{"limit":1,"reverse":true}"#, r#"[["c","y"]]"#, "invalid"),
+        (r#"{"to":"ca","reverse":true}"#, r#"[["b","x"],["c","y"]]"#, "scan-order"),
+        (r#"{"prefix":"c"}"#, "[]", "unknown"),
+        ("[1,2]", "[]", "unknown"),
+    ] {
+        for model in ["linearizable", "sequential"] {
+            let events = serial(&format!("{writes}; scan - {argument} {result}"));
+            assert_eq!(judge(events, model, false), expected, "{model}: {argument} {result}");
+        }
+    }
+}
+
+#[test]
+fn a_work_queue_has_a_few_reads_for_each_key() {
+    let items =
+        (0..200).map(|it| format!("write {it} 1 -; scan - [0,999] [[{it},1]]; delete {it} - -"));
+    let history = history_of(serial(&Vec::from_iter(items).join("; ")));
+    let Requests { mut keys, scans, .. } = Requests::of(&history).unwrap();
+    add_reads(&mut keys, &scans, Absences::Decisive).unwrap();
+    assert!(keys.values().all(|accesses| accesses.len() <= 5));
+    assert!(add_reads(&mut keys, &scans, Absences::All { bytes_max: 1 << 20 }).is_err());
+}
+
+proptest! {
+    /// Some scans miss an entry.
+    #[test]
+    fn the_decisive_absences_give_the_verdict_of_all(
+        ops in prop::collection::vec((
+            prop::sample::select(&[0, 1, 5, 5, 5][..]), 0..2_i64, 1..40_i64, 1..40_i64, 0..8,
+        ), 1..30),
+        damaged in prop::collection::vec(any::<prop::sample::Index>(), 0..4),
+    ) {
+        let mut events = events_of_atomic_store(ops);
+        for position in damaged {
+            let event = position.get_mut(&mut events);
+            if let (true, Some(found)) = (event["type"] == "ok", event["value"].as_array_mut()) {
+                found.pop();
+            }
+        }
+        let (history, budget) = (history_of(events), Budget::default());
+        let claims = Claims { sentence: "", model: "linearizable", has_atomic_scans: false };
+        let choices = [Absences::Decisive, Absences::All { bytes_max: 1 << 30 }];
+        let [of_decisive, of_all] = choices.map(|it| {
+            let mut requests = Requests::of(&history).unwrap();
+            add_reads(&mut requests.keys, &requests.scans, it).unwrap();
+            super::keys::check(&claims, &history, &requests, &budget).verdict.word()
+        });
+        prop_assert_eq!(of_decisive, of_all);
+    }
 }
 
 #[test]

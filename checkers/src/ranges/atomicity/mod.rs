@@ -7,12 +7,11 @@ mod search;
 mod tests;
 
 use super::accesses::{Access, AccessesByKey};
-use super::{Claims, LINEARIZABLE, Violation};
+use super::{Claims, LINEARIZABLE, Violation, has_batches};
 use crate::consistency::OPS_SHOWN_MAX;
 use checkers_core::budget::Budget;
 use checkers_core::history::notes::Phase;
 use checkers_core::history::{EventType, History};
-use checkers_core::ranges::BATCH;
 use checkers_core::verdict::{Judgement, Verdict};
 use rules::Transaction;
 use search::NoOrder;
@@ -27,10 +26,8 @@ pub(super) fn check(
     budget: &Budget<'_>,
 ) -> Judgement {
     let is_strict = claims.model == LINEARIZABLE;
-    let batch = history.symbols.get(BATCH);
-    let has_batches = history.operations().iter().any(|op| Some(op.f()) == batch);
     // Separate reads that may be stale can show any part of a batch.
-    let can_tear = has_batches && is_strict;
+    let can_tear = has_batches(history) && is_strict;
     if let Some(violation) =
         (!is_strict).then(|| torn_in_final_state(claims, history, keys)).flatten()
     {
