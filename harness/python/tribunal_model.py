@@ -30,6 +30,7 @@ class Operation:
     error: str | None = None
     process: int | None = None
     view: Any = None
+    fields: Any = None
 
     def returned(self, expected: object, field: str | None = None) -> bool:
         """Whether its result, or a field of that, may have been the expected one."""
@@ -43,6 +44,15 @@ def _state_text(state: object) -> str:
     return text
 
 
+def _step_answer(states: Iterator[object]) -> str:
+    texts = []
+    try:
+        while True:
+            texts.append(_state_text(next(states)))
+    except StopIteration as end:
+        return _encode({"why": end.value}) if isinstance(end.value, str) and not texts else f"[{','.join(texts)}]"
+
+
 def serve(
     step: Callable[[State, Operation], Iterator[State]],
     initial: object = None,
@@ -52,12 +62,13 @@ def serve(
     read_only: Callable[[Operation], bool] | None = None,
     with_process: bool = False,
     with_failures: bool = False,
+    with_fields: bool = False,
 ) -> None:
     """Answers requests until standard input ends.
 
-    `step` yields each state that an operation can lead to, and none if its result is impossible. Operations with
-    different results of `partition` are checked separately, each group from the initial state. So are those that
-    share one of their `views`, in addition, with that as `op.view`.
+    `step` yields each state that an operation can lead to. If its result is impossible, it yields none, and may return
+    the reason as text. Operations with different results of `partition` are checked separately, each group from the
+    initial state. So are those that share one of their `views`, in addition, with that as `op.view`.
     """
     # Whatever the model prints goes to standard error.
     answers = os.fdopen(os.dup(1), "wb")
@@ -77,12 +88,14 @@ def serve(
             states = step(request["state"], Operation(**request["op"]))
             if not isinstance(states, GeneratorType):
                 raise TypeError("step has to yield the next states instead of returning them")
-            answer = "[" + ",".join(map(_state_text, states)) + "]"
+            answer = _step_answer(states)
         elif request["call"] == "describe":
             answer = _encode([describe(Operation(**op)) for op in request["ops"]])
         else:
             _state_text(initial)
             options = {"with_process": with_process, "with_failures": with_failures}
+            # Earlier releases reject this option.
+            options.update({"with_fields": True} if with_fields else {})
             answer = _encode({"initial": initial, "describe": bool(partition or views or read_only), **options})
         answers.write(answer.encode() + b"\n")
         answers.flush()

@@ -192,7 +192,7 @@ fn call<'a>(history: &'a History, operation: Operation, key: Option<&'a Datum>) 
         _ => Answer::Unknown,
     };
     Call {
-        process: invoke.process,
+        process: history.client_of(invoke.process),
         f: history.text(invoke.f),
         key,
         argument: history.datum(invoke.value),
@@ -200,7 +200,7 @@ fn call<'a>(history: &'a History, operation: Operation, key: Option<&'a Datum>) 
     }
 }
 
-fn time(history: &History, operation: Operation) -> Timed<()> {
+pub(super) fn time(history: &History, operation: Operation) -> Timed<()> {
     let at = operation.complete_index().map_or(NEVER, |index| index as u32);
     let open = operation.outcome(history) == EventType::Info;
     let (ret, info) = if open { (NEVER, at) } else { (at, NEVER) };

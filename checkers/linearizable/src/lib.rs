@@ -33,6 +33,8 @@ mod observed;
 mod oracle;
 pub mod order;
 mod phantom;
+#[doc(hidden)]
+pub mod presence;
 pub mod program;
 mod register;
 mod rounds;

@@ -3,6 +3,7 @@
 
 use crate::model::{Answer, Call, Misfit, Model};
 use checkers_core::history::{Datum, EventType, History};
+use checkers_core::ranges::DELETE;
 use serde_json::Value;
 use std::collections::BTreeMap;
 
@@ -20,15 +21,34 @@ pub struct Step {
 
 fn steps(transaction: &Datum) -> Option<Vec<Step>> {
     let parse = |step: &Value| {
-        let [f, key, value] = &step.as_array()?[..] else { return None };
+        let (f, key, value) = match &step.as_array()?[..] {
+            [f, key] | [f, key, Value::Null] if f == DELETE => (f, key, &Value::Null),
+            [f, key, value] if f != DELETE => (f, key, value),
+            _ => return None,
+        };
         let is_write = match f.as_str()? {
-            "w" | "write" => true,
+            "w" | "write" | DELETE => true,
             "r" | "read" => false,
             _ => return None,
         };
         Some(Step { is_write, key: key.to_string(), value: value.to_string() })
     };
     transaction.to_json().as_array()?.iter().map(parse).collect()
+}
+
+/// Whether a transaction deletes a key, or writes nil to it.
+pub fn has_deletes(history: &History) -> bool {
+    history.operations().iter().any(|op| {
+        let all = steps(&history.datum(history.events()[op.invoke_index()].value));
+        all.into_iter().flatten().any(|step| step.is_write && step.value == "null")
+    })
+}
+
+/// Whether an acknowledged transaction has read anything.
+pub fn has_reads(history: &History) -> bool {
+    history.events().iter().filter(|event| event.kind == EventType::Ok).any(|event| {
+        steps(&history.datum(event.value)).into_iter().flatten().any(|step| !step.is_write)
+    })
 }
 
 /// Whether a transaction has acknowledged a value that another write gives to the same key.

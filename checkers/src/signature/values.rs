@@ -38,7 +38,7 @@ fn accesses(history: &History) -> Option<Vec<Access>> {
 }
 
 fn accesses_of_ranges(history: &History) -> Option<Vec<Access>> {
-    let keys = crate::ranges::accesses::by_key(history).ok()?;
+    let keys = crate::ranges::accesses_by_key(history)?;
     let all = keys.iter().flat_map(|(key, accesses)| {
         accesses.iter().map(|it| {
             let acknowledged = it.op.complete_index().filter(|_| it.outcome == EventType::Ok);

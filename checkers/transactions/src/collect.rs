@@ -25,7 +25,7 @@ mod tree;
 
 use super::atom::Atom;
 use super::table::{Doubt, KeyId, LeftOut, List, Mop, NONE, Table, Timestamps, Txn, TxnId};
-use checkers_core::history::{Event, EventType, History, Process, Value};
+use checkers_core::history::{Event, EventType, History, Process, Symbol, Value};
 use rustc_hash::FxHashMap;
 use std::borrow::Cow;
 
@@ -212,6 +212,7 @@ impl Collector {
     }
 
     fn invoked(&mut self, index: u32, event: &Event, value: &str) {
+        self.rows.table.has_dropped_fields |= event.key.is_some();
         // Its completion need not repeat the other members of a map.
         self.rows.table.has_dropped_fields |= value.starts_with('{')
             && value.matches("\":").count()
@@ -394,8 +395,46 @@ fn has_micro_operations(value: &str) -> bool {
 /// # Errors
 /// At the first value that is no transaction of this kind.
 pub fn table(history: &History, kind: Kind) -> Result<Table, Misfit> {
+    table_of_events(history, 0..history.len(), kind)
+}
+
+/// The same for each independent key, in the order of their first operations. Each key has
+/// registers or lists of its own.
+///
+/// # Errors
+/// At a value that is no transaction of this kind.
+#[doc(hidden)]
+pub fn tables_by_key(
+    history: &History,
+    kind: Kind,
+) -> Result<Vec<(Option<Symbol>, Table)>, Misfit> {
+    if history.events().iter().all(|event| event.key.is_none()) {
+        return Ok(vec![(None, table(history, kind)?)]);
+    }
+    let (mut groups, mut positions) = (Vec::<(_, Vec<usize>)>::new(), FxHashMap::default());
+    for op in history.operations() {
+        let key = history.events()[op.invoke_index()].key;
+        let position = *positions.entry(key).or_insert_with(|| {
+            groups.push((key, Vec::new()));
+            groups.len() - 1
+        });
+        groups[position].1.extend([op.invoke_index()].into_iter().chain(op.complete_index()));
+    }
+    let collect = |(key, mut indices): (_, Vec<usize>)| {
+        indices.sort_unstable();
+        Ok((key, table_of_events(history, indices, kind)?))
+    };
+    groups.into_iter().map(collect).collect()
+}
+
+fn table_of_events(
+    history: &History,
+    indices: impl IntoIterator<Item = usize>,
+    kind: Kind,
+) -> Result<Table, Misfit> {
     let mut collector = Collector::new(kind);
-    for (index, event) in history.events().iter().enumerate() {
+    for index in indices {
+        let event = &history.events()[index];
         let value = match event.value {
             Value::Nil => Cow::Borrowed(""),
             // Interned values are canonical JSON, or text that is none and is refused as such.

@@ -20,6 +20,9 @@ use super::table::Table;
 use super::{kinds, prove};
 use checkers_core::budget::Budget;
 
+/// Why a history is vacuous whose transactions have nothing to do with each other.
+pub const NO_DEPENDENCIES: &str = "no transaction depends on another, so there is nothing to check";
+
 /// What was inferred from a history.
 #[derive(Debug)]
 pub(super) struct Dependencies<'a> {
@@ -109,7 +112,7 @@ impl<'a> Dependencies<'a> {
         let undecided = if let Some(why) = &self.unjudged {
             Some(why.clone())
         } else if empty {
-            Some("no transaction depends on another, so there is nothing to check".to_owned())
+            Some(NO_DEPENDENCIES.to_owned())
         } else if stopped {
             Some("time limit exceeded during the cycle search".to_owned())
         } else {

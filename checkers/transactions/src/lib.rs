@@ -49,6 +49,8 @@ pub mod timestamps;
 pub mod weak;
 
 pub use collect::{Kind, Misfit};
+#[doc(hidden)]
+pub use dependencies::NO_DEPENDENCIES;
 pub use options::{Options, Sources};
 pub use read::{ReadError, Reading, read};
 pub use table::{Doubt, LeftOut, Table};

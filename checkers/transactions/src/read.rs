@@ -84,8 +84,9 @@ pub fn read(reader: impl BufRead, name: &str, kind: Kind) -> Result<Reading, Rea
         column,
         misfit,
     })?;
+    let assumed = source.assumptions();
     table.has_dropped_fields |=
-        source.assumptions().beside_value(&FieldPolicy::default()).is_some();
+        !assumed.metadata.is_empty() || !assumed.beside_value(&FieldPolicy::default()).is_empty();
     Ok(Reading { table, events: read?, torn: source.torn() })
 }
 

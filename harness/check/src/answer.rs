@@ -1,10 +1,10 @@
 //! What there is to say of one input of `tribunal check`: plain data, whoever judged it. Only
 //! `print` turns it into text and JSON.
 
+use checkers_core::history::History;
 use checkers_core::history::import::Format;
 use checkers_core::verdict::Verdict;
 use harness_run::verdict::judge::HistoryVerdict;
-use std::path::PathBuf;
 
 /// What there is to say of one input.
 pub(super) struct Answer {
@@ -24,29 +24,27 @@ pub(super) struct Answer {
     pub(super) events_read: Option<usize>,
     /// The index of the event with which a violation became certain, if that is known.
     pub(super) certain_at: Option<usize>,
-    /// The file that was judged in place of a damaged one.
-    pub(super) replacement: Option<PathBuf>,
+    /// False if the model is known to have used every argument and result.
+    pub(super) may_lack_fields: bool,
+    /// As the checkers saw it, if it was asked for.
+    pub(super) history: Option<History>,
 }
 
 impl Answer {
     /// The verdict on a history that was read as a whole.
-    pub(super) fn new(
-        input: &str,
-        format: Option<Format>,
-        notes: Vec<String>,
-        verdict: HistoryVerdict,
-    ) -> Self {
+    pub(super) fn new(input: &str, notes: Vec<String>, verdict: HistoryVerdict) -> Self {
         let input = input.to_owned();
         Self {
             input,
-            format,
+            format: None,
             notes,
             verdict,
             linearization: None,
             last_note: None,
             events_read: None,
             certain_at: None,
-            replacement: None,
+            may_lack_fields: true,
+            history: None,
         }
     }
 }

@@ -1,34 +1,25 @@
 //! Translates the conventions of other tools into those of the checkers, with a note on each.
 
+use super::task::Request;
 use super::{functions, keys};
 use checkers::invariants::Invariant;
 use checkers_core::history::jsonl::Reading;
 use checkers_linearizable::Object;
-use harness_case::cli::check::CheckArgs;
-use harness_case::cli::functions::FunctionArgs;
 use harness_config::exit::Failure;
-use harness_run::verdict::judge::Question;
 use harness_store::history_file::Loaded;
 use std::path::Path;
 
 /// Translates function names, keys, absent keys and lists of balances.
-pub(super) fn translate(
-    args: &CheckArgs,
-    names: &FunctionArgs,
-    question: &Question,
-    loaded: &mut Loaded,
-) {
+pub(super) fn translate(Request { args, flags, model, .. }: Request<'_>, loaded: &mut Loaded) {
     let (history, notes) = (&mut loaded.reading.history, &mut loaded.notes);
-    notes.extend(functions::rename(names, functions::supported_by(question), history));
-    notes.extend(keys::take_out(args, question, loaded.format, history));
-    if matches!(question, Question::Object(_))
+    notes.extend(functions::rename(flags, functions::supported_by(model), history));
+    notes.extend(keys::take_out(args, model, loaded.format, history));
+    if (model.object().is_some() || model.has_scans())
         && let count @ 1.. = history.treat_absent_reads_as_nil()
     {
         notes.push(format!("reads that failed on an absent key are nil reads ({count} in all)"));
     }
-    if matches!(question, Question::Invariant(Invariant::Bank, _))
-        && history.key_balances_by_account()
-    {
+    if model.invariant() == Some(Invariant::Bank) && history.key_balances_by_account() {
         notes.push("reads are lists: a balance without an account has that of its position".into());
     }
 }

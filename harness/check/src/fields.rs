@@ -1,5 +1,7 @@
 //! Refuses the arguments and results that a built-in model would not look at.
 
+use super::model::Model;
+use super::task::{Request, Task};
 use checkers::invariants::Invariant;
 use checkers_core::history::assumptions::Assumptions;
 use checkers_core::history::fields::{ARGUMENT, FieldPolicy, RESULT, UncheckedField};
@@ -9,13 +11,14 @@ use checkers_core::history::{Event, EventType, History, Symbols, Value};
 use checkers_core::verdict::Verdict;
 use checkers_linearizable::Object;
 use checkers_transactions::Kind;
-use harness_case::cli::functions::FunctionArgs;
 use harness_config::exit::Failure;
 use harness_run::verdict::judge::Question;
 use serde_json::Value as Json;
 use std::cell::LazyCell;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
+use targets_core::interfaces::Interface;
+use workloads::catalogue::Workload;
 
 /// How much of a value a model uses.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -25,6 +28,9 @@ enum Use {
     /// All, except the other members of a map.
     Members(&'static [&'static str]),
 }
+
+/// So many fields are named in a refusal.
+const NAMES_MAX: usize = 32;
 
 const TOKEN: Use = Use::Members(&["token", "fence"]);
 const UPDATE: [Use; 2] = [Use::All, Use::Nothing];
@@ -59,34 +65,86 @@ fn use_by_invariant(invariant: Invariant, f: &str) -> [Use; 2] {
     }
 }
 
-/// The law for one question.
+/// The checkers of the other workloads take only their own histories, and use all of them.
+fn use_by_workload(workload: &Workload, f: &str) -> [Use; 2] {
+    match (workload.interface, f) {
+        (Interface::Queue, _) => use_by_invariant(Invariant::TotalQueue, f),
+        (Interface::Kv, _) if workload.properties().has_subscriptions => [Use::All; 2],
+        (Interface::Kv, "read") => QUERY,
+        (Interface::Kv, "write" | "cas" | "batch") => UPDATE,
+        (Interface::Kv, "delete") => [Use::Nothing; 2],
+        _ => [Use::All; 2],
+    }
+}
+
+/// The law for one model.
 pub(super) struct FieldCheck<'a> {
-    question: &'a Question,
+    model: &'a Model,
     pub(super) policy: FieldPolicy,
 }
 
 impl<'a> FieldCheck<'a> {
-    pub(super) fn new(flags: &FunctionArgs, question: &'a Question) -> Self {
-        let distrusts_echoes = match question {
-            Question::Object(question) => question.object == Object::Counter,
-            other => matches!(other, Question::Invariant(Invariant::Counter, _)),
+    pub(super) fn new(request: Request<'a>) -> Self {
+        Self { model: request.model, policy: request.field_policy() }
+    }
+
+    /// Refuses the fields that have not even reached the history, together with those that the
+    /// model would drop.
+    pub(super) fn refuse_dropped_by_reader(
+        &self,
+        task: &Task<'_>,
+        reading: &Reading,
+    ) -> Result<(), Failure> {
+        let assumed = &reading.history.assumptions;
+        let beside = assumed.beside_value(&self.policy);
+        if let ([only], []) = (&beside[..], &assumed.unchecked[..]) {
+            return Err(Failure::Usage(format!("{}: {only}", task.file.display())));
+        }
+        let beside = beside.iter().map(|field| (reading.line(0), field.as_unchecked()));
+        refuse_all(task, assumed.unchecked.iter().cloned().chain(beside).collect())
+    }
+
+    /// The note on the fields beside the values, which the model has not seen.
+    pub(super) fn note_on_others(&self, task: &Task<'_>, reading: &Reading) -> Option<String> {
+        let (mut assumed, flags) = (Assumptions::default(), task.request.flags);
+        let is_declared = |name: &str| {
+            flags
+                .key_field
+                .iter()
+                .chain(&flags.argument_field)
+                .any(|it| it.eq_ignore_ascii_case(name))
         };
-        let ignored = flags.ignore_field.clone();
-        Self { question, policy: FieldPolicy { ignored, is_verbatim: false, distrusts_echoes } }
+        let names = reading.history.assumptions.metadata.iter();
+        assumed.metadata.extend(names.filter(|name| !is_declared(name)).cloned());
+        self.describe_others(&task.file.display().to_string(), &assumed)
+    }
+
+    pub(super) fn describe_others(&self, file: &str, assumed: &Assumptions) -> Option<String> {
+        let names = Vec::from_iter(assumed.metadata.iter().map(String::as_str)).join(", ");
+        let remedy = match self.model {
+            Model::Program(_) => "the model gets them if it sets with_fields",
+            _ => "a model program can check them",
+        };
+        (!names.is_empty()).then(|| {
+            format!(
+                "{file}: treated as metadata: {names}; if they are arguments or results, {remedy}"
+            )
+        })
     }
 
     /// Even a violation proves nothing: an unchecked result may mean that a write was rejected.
-    pub(super) fn refuse(
+    pub(super) fn refuse_unchecked(
         &self,
+        task: &Task<'_>,
         reading: &Reading,
-        file: &Path,
         verdict: &Verdict,
     ) -> Result<(), Failure> {
+        let mut by_name = BTreeMap::new();
         let history = &reading.history;
         let is_invalid = matches!(verdict, Verdict::Invalid { .. });
         let read_shapes = LazyCell::new(|| read_shapes(history));
         if is_invalid {
-            refuse_time_in_input(&history.assumptions, file)?;
+            refuse_time_in_input(&history.assumptions, task.file)?;
         }
         for op in history.operations() {
             let (invoke, complete) = (op.invoke_index(), op.complete_index());
@@ -99,16 +157,17 @@ impl<'a> FieldCheck<'a> {
                 shape.is_some_and(|it| read_shapes.contains(&it))
                     && completion.is_some_and(|it| extends(history, &history.events()[invoke], it))
             };
-            let result = result.filter(|_| !(is_invalid && is_stored_value()));
-            if let Some((field, index)) = argument.zip(Some(invoke)).or(result.zip(complete)) {
-                return Err(Failure::Usage(format!(
-                    "{}:{}: {field}",
-                    file.display(),
-                    reading.line(index)
-                )));
+            let is_explained = !result.is_empty() && is_invalid && is_stored_value();
+            let results =
+                result.into_iter().filter(|_| !is_explained).zip(complete.into_iter().cycle());
+            for (field, index) in argument.into_iter().map(|it| (it, invoke)).chain(results) {
+                by_name.entry(field.name().to_owned()).or_insert((reading.line(index), field));
+            }
+            if by_name.len() >= NAMES_MAX {
+                break;
             }
         }
-        Ok(())
+        refuse_all(task, by_name.into_values().collect())
     }
 
     /// What would be dropped of an operation's argument, and of its result.
@@ -117,15 +176,20 @@ impl<'a> FieldCheck<'a> {
         invoke: &Event,
         completion: Option<&Event>,
         symbols: &Symbols,
-    ) -> [Option<UncheckedField>; 2] {
+    ) -> [Vec<UncheckedField>; 2] {
         let (f, argument) = (symbols.text(invoke.f), invoke.value);
         let result = match completion.map(|it| (it.kind, it.value)) {
-            Some((EventType::Fail, _)) => return [None, None],
+            Some((EventType::Fail, _)) => return Default::default(),
             Some((EventType::Ok, result)) => result,
             _ => Value::Nil,
         };
         let json = |value| symbols.datum(value).to_json();
-        let [of_argument, of_result] = match self.question {
+        let question = match self.model {
+            Model::BuiltIn(question) => Ok(question),
+            Model::Workload(workload, _) => Err(use_by_workload(workload, f)),
+            Model::Program(_) => return Default::default(),
+        };
+        let use_by = |question: &Question| match question {
             Question::Object(question) => use_by_object(question.object, f),
             Question::Invariant(Invariant::Counter, _) if f != "add" => {
                 use_by_invariant(Invariant::Counter, f)
@@ -145,9 +209,10 @@ impl<'a> FieldCheck<'a> {
             }
             Question::Transactions(_) => [Use::Nothing; 2],
         };
+        let [of_argument, of_result] = question.map_or_else(|uses| uses, use_by);
         let unused = |value, used, whole: &str| {
             if value == Value::Nil || used == Use::All || self.policy.ignores(f, whole) {
-                return None;
+                return Vec::new();
             }
             let is_echo =
                 |name: &str, part: &Json| value != argument && json(argument)[name] == *part;
@@ -161,24 +226,47 @@ impl<'a> FieldCheck<'a> {
                     && !self.policy.ignores(f, name)
             };
             // Generators and Go structs have placeholders where a function has no argument.
+            let is_placeholder =
+                json == 0 || json == "" || json.as_array().is_some_and(Vec::is_empty);
             let is_empty =
-                if whole == ARGUMENT { json == 0 || json == "" } else { is_acknowledgement(&json) };
-            let (name, part) = match &json {
+                if whole == ARGUMENT { is_placeholder } else { is_acknowledgement(&json) };
+            let field = |name: &str, part| UncheckedField::new("", &format!("{f}.{name}"), part);
+            match &json {
                 Json::Object(members) => {
-                    members.iter().find(is_unused).map(|it| (&**it.0, it.1))?
+                    members.iter().filter(is_unused).map(|(name, part)| field(name, part)).collect()
                 }
-                _ if used != Use::Nothing || is_empty => return None,
-                _ => (whole, &json),
-            };
-            Some(UncheckedField::new("", &format!("{f}.{name}"), part))
+                _ if used != Use::Nothing || is_empty => Vec::new(),
+                _ => vec![field(whole, &json)],
+            }
         };
         // A completion repeats the argument, and some tools fill a result into its invocation.
         match (argument == result, of_result) {
-            (true, Use::Nothing) => [unused(argument, of_argument, ARGUMENT), None],
-            (true, _) => [None, unused(result, of_result, RESULT)],
+            (true, Use::Nothing) => [unused(argument, of_argument, ARGUMENT), Vec::new()],
+            (true, _) => [Vec::new(), unused(result, of_result, RESULT)],
             (false, _) => {
                 [unused(argument, of_argument, ARGUMENT), unused(result, of_result, RESULT)]
             }
+        }
+    }
+}
+
+/// One message for all of them, each with its first line.
+fn refuse_all(task: &Task<'_>, mut fields: Vec<(usize, UncheckedField)>) -> Result<(), Failure> {
+    fields.sort_by_key(|(line, _)| *line);
+    let names = Vec::from_iter(fields.iter().map(|(_, field)| field.name())).join(",");
+    let command = task.request.command_with(&["--ignore-field".to_owned(), names]);
+    match &fields[..] {
+        [] => Ok(()),
+        [(line, only)] => Err(task.refusal(*line, format!("{only}\nto ignore it:{command}"))),
+        [(first_line, _), ..] => {
+            let list =
+                fields.iter().map(|(line, it)| format!("\n    line {line}: {}", it.describe()));
+            Err(task.refusal(*first_line, format!(
+                "this model does not check these fields, which may change the verdict:{}\ncheck \
+                 them with a model of your own, as in --model 'python3 model.py', or ignore those \
+                 that do not matter:{command}",
+                String::from_iter(list)
+            )))
         }
     }
 }
@@ -208,6 +296,7 @@ pub(super) fn refuse_beside_value(
 ) -> Result<(), Failure> {
     assumed
         .beside_value(policy)
+        .first()
         .map_or(Ok(()), |it| Err(Failure::Usage(format!("{}: {it}", file.display()))))
 }
 

@@ -1,5 +1,6 @@
 //! Gives a history's functions the names of its model: by the user's flags, and by usual synonyms.
 
+use super::model::Model;
 use checkers_core::history::{Event, EventType, History, Process};
 use harness_case::cli::functions::FunctionArgs;
 use harness_config::terminal::screen::harmless;
@@ -8,10 +9,11 @@ use harness_run::verdict::judge::Question;
 const FINAL_READS: &[&str] = &["read-final", "final-read", "read_final", "final_read"];
 
 /// Functions with their synonyms. The first row whose function the model supports applies.
-const SYNONYMS: [(&str, &[&str]); 10] = [
+const SYNONYMS: [(&str, &[&str]); 11] = [
     ("read-final", FINAL_READS),
     ("read", FINAL_READS),
     ("read", &["strong-read", "read-all", "get"]),
+    ("write", &["put"]),
     ("add", &["insert"]),
     ("increment", &["incr"]),
     ("decrement", &["decr"]),
@@ -22,12 +24,13 @@ const SYNONYMS: [(&str, &[&str]); 10] = [
 ];
 
 /// The functions whose synonyms are translated.
-pub(super) fn supported_by(question: &Question) -> &'static [&'static str] {
-    match question {
-        Question::Invariant(invariant, _) => invariant.functions(),
+pub(super) fn supported_by(model: &Model) -> &'static [&'static str] {
+    match model {
+        Model::BuiltIn(Question::Invariant(invariant, _)) => invariant.functions(),
         // An object refuses what it does not support, so only the names of reads are translated.
-        Question::Object(_) => &["read", "get"],
-        Question::Transactions(_) => &[],
+        Model::BuiltIn(Question::Object(_)) => &["read", "get"],
+        Model::Workload(workload, _) if model.has_scans() => workload.functions,
+        _ => &[],
     }
 }
 

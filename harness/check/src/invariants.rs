@@ -2,39 +2,34 @@
 
 use super::answer::{Answer, doubt};
 use super::conventions::{Reads, adopt_completed_values};
-use super::fields::FieldCheck;
+use super::task::Task;
 use super::{needs, nil_reads, objects};
 use checkers::invariants::{Invariant, Options};
+use checkers_core::history::jsonl::Reading;
 use checkers_core::history::{EventType, History, Value, pairing};
 use checkers_core::vacuity;
 use checkers_core::verdict::Verdict;
 use checkers_linearizable::{Object, Observed, Semantics};
 use harness_config::exit::Failure;
 use harness_run::verdict::judge::{HistoryVerdict, judge_invariant};
-use harness_store::history_file::Loaded;
-use std::path::Path;
 
 /// Judges one input.
 pub(super) fn judge(
+    task: &Task<'_>,
     invariant: Invariant,
     options: &Options,
-    fields: &FieldCheck<'_>,
-    input: &str,
-    file: &Path,
-    loaded: Loaded,
+    reading: &mut Reading,
 ) -> Result<Answer, Failure> {
-    let Loaded { mut reading, mut notes, format } = loaded;
-    needs::invocations(needs::of_invariant(invariant), &reading.remarks, file, reading.line(0))?;
+    let (Task { input, file, .. }, mut notes) = (*task, Vec::new());
+    needs::invocations(needs::of_invariant(invariant), file, reading)?;
     let mut judged = judge_invariant(input, &reading.history, invariant, options);
     if judged.verdict != Verdict::Valid
-        && let Some(note) =
-            adopt_completed_values(Reads::of_invariant(invariant), &mut reading, file)?
+        && let Some(note) = adopt_completed_values(Reads::of_invariant(invariant), reading, file)?
     {
         notes.push(note);
         judged = judge_invariant(input, &reading.history, invariant, options);
     }
     let history = &reading.history;
-    fields.refuse(&reading, file, &judged.verdict)?;
     doubt(&mut judged, history.assumptions.doubt());
     let vanished = |index| {
         format!(
@@ -48,7 +43,7 @@ pub(super) fn judge(
     notes.extend(objects::type_mismatch(history, &judged.verdict));
     notes.extend(nil_reads::note_on_collections(invariant, history));
     let last_note = assumption(invariant, options, &judged).map(str::to_owned);
-    Ok(Answer { last_note, ..Answer::new(input, Some(format), notes, judged) })
+    Ok(Answer { last_note, ..Answer::new(input, notes, judged) })
 }
 
 /// Why no result depends on the writes, for the invariants that do not require that themselves.

@@ -1,10 +1,10 @@
 //! `tribunal check`: the verdict on history files, on a store's folders, and on stored runs.
 //!
 //! ```text
-//!   flags --question--> what is asked
-//!                            |
-//!   a name --input--> objects, transactions, an invariant, a stored run --+
-//!          --stream-> objects, judged while they are read ----------------+--> Answer --print-->
+//!   flags --model--> what is asked
+//!                         |
+//!   a name --input--> a file, through the pipeline; or a stored run --+
+//!          --stream-> objects, judged while they are read ------------+--> Answer --print-->
 //! ```
 //!
 //! Of a file nothing is known but what the flags say of it. Many inputs are judged at once; one
@@ -22,15 +22,19 @@ mod input;
 mod invariants;
 mod keys;
 mod lost_writes;
+mod meanings;
+mod model;
 mod needs;
 mod nil_reads;
 mod objects;
+mod pipeline;
 mod print;
 mod program;
 mod question;
 mod store_text;
 pub mod stored;
 mod stream;
+mod task;
 mod transactions;
 mod unused;
 mod workloads;
@@ -45,39 +49,24 @@ use harness_case::cli::check::CheckArgs;
 use harness_case::cli::functions::FunctionArgs;
 use harness_config::exit::{Ending, Failure};
 use harness_config::terminal::output::tell;
-use harness_store::history_file;
+use model::Model;
+use program::Programs;
 use rayon::prelude::*;
-use std::path::Path;
+use task::Request;
 
 /// Judges everything that was named, even when some of it cannot be read.
 pub fn check(args: &CheckArgs, names: &FunctionArgs) -> Result<Ending, Failure> {
     let args = &input::with_model_of_runs(args);
-    if let Some(command) = program::named_by(args) {
-        let results = program::judge_all(args, names, command);
-        print::all(args, &results)?;
-        return end(results);
-    }
-    if names.order.is_some() {
-        return Err(Failure::Usage("--order applies only to a model program".to_owned()));
-    }
-    if let Some(workload) = workloads::named_by(args) {
-        if !names.rules().is_empty() {
-            return Err(Failure::Usage(format!(
-                "--model {} cannot map or ignore functions",
-                workload.name
-            )));
-        }
-        let judge =
-            |input: &String| workloads::judge(args, workload, input).map(|(answer, _)| answer);
-        let results = Vec::from_iter(args.inputs.iter().map(judge));
-        print::all(args, &results)?;
-        return end(results);
-    }
-    let question = question::question(args, Semantics::default())?;
-    unused::refuse(args, Some(&question))?;
-    if args.stream {
-        let fields = &fields::FieldCheck::new(names, &question);
-        let question = question::of_a_stream(args, &question)?;
+    let model = &Model::of(args, names, Semantics::default())?;
+    let command = &Vec::from_iter(
+        ["tribunal".to_owned()]
+            .into_iter()
+            .chain(std::env::args_os().skip(1).map(|word| word.to_string_lossy().into_owned())),
+    );
+    let request = Request { args, flags: names, model, command, keeps_history: false };
+    if let (true, Model::BuiltIn(question)) = (args.stream, model) {
+        let fields = &fields::FieldCheck::new(request);
+        let question = question::of_a_stream(args, question)?;
         // What is said of a stream is said at once, and not only when all of them have ended.
         let judge = |input: &String| {
             let answer = stream::judge(args, question, fields, input)?;
@@ -89,8 +78,16 @@ pub fn check(args: &CheckArgs, names: &FunctionArgs) -> Result<Ending, Failure> 
     if let Some(folder) = &args.elle.directory {
         drawings::prepare(folder)?;
     }
-    let results: Vec<Result<Answer, Failure>> =
-        args.inputs.par_iter().map(|input| input::judge(args, names, &question, input)).collect();
+    // A thread that took up another file while it waits would start another model.
+    let inputs_per_job = match model {
+        Model::Program(_) => args.inputs.len().div_ceil(rayon::current_num_threads()).max(1),
+        _ => 1,
+    };
+    let results = args.inputs.par_chunks(inputs_per_job).flat_map_iter(|inputs| {
+        let mut programs = Programs::default();
+        inputs.iter().map(move |input| input::judge(request, input, &mut programs))
+    });
+    let results: Vec<Result<Answer, Failure>> = results.collect();
     print::all(args, &results)?;
     end(results)
 }
@@ -106,24 +103,11 @@ pub struct Checked {
 /// Judges the only input, and gives its history as the checkers saw it.
 pub fn one(args: &CheckArgs) -> Result<Checked, Failure> {
     let args = &input::with_model_of_runs(args);
-    let (names, input) = (&FunctionArgs::default(), &args.inputs[0]);
-    let by_program =
-        program::named_by(args).map(|it| program::judge(args, names, it, input, &mut None));
-    let by_workload = || workloads::named_by(args).map(|it| workloads::judge(args, it, input));
-    if let Some((answer, history)) = by_program.or_else(by_workload).transpose()? {
-        return Ok(Checked { history, judgements: answer.verdict.judgements, notes: answer.notes });
-    }
-    let question = question::question(args, Semantics::default())?;
-    unused::refuse(args, Some(&question))?;
-    let answer = input::judge(args, names, &question, &args.inputs[0])?;
-    // Transactions are judged without a history, so it is read by itself.
-    let file = match answer.replacement {
-        Some(file) => file,
-        None => history_file::locate(Path::new(&args.inputs[0]))?,
-    };
-    let mut loaded = history_file::load_within(&file, question::read_as(args), args.mem)?;
-    conventions::translate(args, names, &question, &mut loaded);
-    let history = loaded.reading.history;
+    let flags = &FunctionArgs::default();
+    let model = &Model::of(args, flags, Semantics::default())?;
+    let request = Request { args, flags, model, command: &[], keeps_history: true };
+    let answer = input::judge(request, &args.inputs[0], &mut Programs::default())?;
+    let history = answer.history.unwrap_or_default();
     Ok(Checked { history, judgements: answer.verdict.judgements, notes: answer.notes })
 }
 

@@ -1,6 +1,7 @@
 //! The count of lost writes beside the verdict on a bare history. The verdict stays that of the
 //! consistency model: a file does not say whether its system was given time to converge.
 
+use super::model::Model;
 use checkers::final_state::{DataModel, FinalState, Requirements};
 use checkers::invariants::Invariant;
 use checkers_core::history::History;
@@ -8,7 +9,8 @@ use checkers_linearizable::Object;
 use harness_run::verdict::judge::{HistoryVerdict, Question};
 
 /// The acknowledged writes that the marked final reads lack.
-pub(super) fn count(question: &Question, history: &History) -> usize {
+pub(super) fn count(model: &Model, history: &History) -> usize {
+    let Model::BuiltIn(question) = model else { return 0 };
     let model = match question {
         Question::Object(asked) => match asked.object {
             Object::Register | Object::CasRegister => DataModel::Register,

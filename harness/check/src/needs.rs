@@ -3,6 +3,7 @@
 
 use checkers::invariants::Invariant;
 use checkers_core::history::import::Remark;
+use checkers_core::history::jsonl::Reading;
 use checkers_transactions::lattice::Model;
 use harness_config::exit::Failure;
 use harness_run::verdict::judge::{ObjectQuestion, Promise, TxnQuestion};
@@ -17,6 +18,15 @@ pub(super) struct RealTime {
 
 /// Refuses a history without invocations for a question of real time.
 pub(super) fn invocations(
+    real_time: Option<RealTime>,
+    file: &Path,
+    reading: &Reading,
+) -> Result<(), Failure> {
+    invocations_by_remarks(real_time, &reading.remarks, file, reading.line(0))
+}
+
+/// The same for a stream.
+pub(super) fn invocations_by_remarks(
     real_time: Option<RealTime>,
     remarks: &[Remark],
     file: &Path,

@@ -2,33 +2,28 @@
 
 use super::answer::{Answer, doubt};
 use super::conventions::{Reads, adopt_completed_values};
-use super::fields::FieldCheck;
-use super::{needs, nil_reads, print, question};
+use super::task::Task;
+use super::{needs, nil_reads, print};
 use checkers_core::history::import::Format;
 use checkers_core::history::jsonl::Reading;
 use checkers_core::history::{History, NilAnswer};
 use checkers_core::provenance;
 use checkers_core::verdict::{Evidence, Verdict};
 use checkers_linearizable::{Observed, Unfit};
-use harness_case::cli::check::CheckArgs;
 use harness_config::exit::Failure;
 use harness_config::terminal::screen::harmless;
 use harness_run::verdict::judge::{ObjectQuestion, judge_object, linearize};
-use harness_store::history_file::Loaded;
 use std::path::Path;
 
 /// Judges one input.
 pub(super) fn judge(
-    args: &CheckArgs,
+    task: &Task<'_>,
     asked: &ObjectQuestion,
-    fields: &FieldCheck<'_>,
-    input: &str,
-    file: &Path,
-    loaded: Loaded,
+    reading: &mut Reading,
+    format: Format,
 ) -> Result<Answer, Failure> {
-    let Loaded { mut reading, mut notes, format } = loaded;
-    let real_time = needs::of_object(asked);
-    needs::invocations(real_time, &reading.remarks, file, reading.line(0))?;
+    let (Task { input, file, .. }, args, mut notes) = (*task, task.request.args, Vec::new());
+    needs::invocations(needs::of_object(asked), file, reading)?;
     let as_written = nil_reads::as_written(args, asked);
     if as_written.is_some() && nil_reads::reads_a_collection(asked.object) {
         let count = reading.history.treat_nil_as_found("read", NilAnswer::Empty);
@@ -40,17 +35,16 @@ pub(super) fn judge(
         reading.history.take_unsaid_for_unknown();
     }
     let question = as_written.as_ref().unwrap_or(asked);
-    let spend = question::spend(args, reading.history.len());
+    let spend = task.spend(reading.history.len());
     let mut verdict = judge_object(input, &reading.history, question, spend);
     if verdict.verdict != Verdict::Valid
-        && let Some(note) =
-            adopt_completed_values(Reads::of_object(asked.object), &mut reading, file)?
+        && let Some(note) = adopt_completed_values(Reads::of_object(asked.object), reading, file)?
     {
         notes.push(note);
         verdict = judge_object(input, &reading.history, question, spend);
     }
     let history = &reading.history;
-    notes.extend(failed_write(&reading, file, &verdict.verdict));
+    notes.extend(failed_write(reading, file, &verdict.verdict));
     notes.extend(type_mismatch(history, &verdict.verdict));
     // Only what could not be judged can have been no history of this object at all.
     if let Verdict::Unknown { .. } = verdict.verdict {
@@ -66,11 +60,10 @@ pub(super) fn judge(
             Some(Unfit::Nothing) | None => {}
         }
     }
-    fields.refuse(&reading, file, &verdict.verdict)?;
     doubt(&mut verdict, history.assumptions.doubt());
     let is_consistent = verdict.verdict == Verdict::Valid;
     doubt(&mut verdict, Observed::of(history, question.object, &question.semantics).why_vacuous());
-    let mut answer = Answer::new(input, Some(format), notes, verdict);
+    let mut answer = Answer::new(input, notes, verdict);
     if args.linearization && answer.verdict.verdict == Verdict::Valid {
         match linearize(history, question, spend) {
             Ok(found) => answer.linearization = Some(print::in_words(history, &found)),

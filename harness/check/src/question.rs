@@ -2,7 +2,6 @@
 
 use checkers::consistency::Consistency;
 use checkers::invariants::{self, Invariant};
-use checkers_core::history::fields::FieldPolicy;
 use checkers_core::history::import::{Format, ImportOptions};
 use checkers_core::history::{Datum, Event};
 use checkers_linearizable::semantics::{FailedCas, NilRead, Open};
@@ -15,8 +14,8 @@ use harness_case::cli::check::{
 use harness_config::exit::Failure;
 use harness_config::terminal::suggest;
 use harness_run::verdict::judge::{ObjectQuestion, Promise, Question, Spend, TxnQuestion};
+use harness_store::history_file::ReadAs;
 use harness_store::history_file::memory::available_bytes;
-use harness_store::history_file::{self, Loaded, ReadAs};
 use std::path::Path;
 use workloads::catalogue::{WORKLOADS, Workload};
 
@@ -126,6 +125,13 @@ fn invariant_question(args: &CheckArgs, invariant: Invariant) -> Result<Question
             invariant.name()
         )));
     }
+    if let Some(text) = args
+        .initial
+        .as_deref()
+        .filter(|it| invariant == Invariant::Counter && it.parse::<i64>().is_err())
+    {
+        return Err(Failure::Usage(format!("--initial {text:?}: a counter begins at an integer")));
+    }
     let elle: &ElleArgs = &args.elle;
     let options = invariants::Options {
         total: elle.total_amount,
@@ -204,14 +210,6 @@ pub(super) fn read_as(args: &CheckArgs) -> ReadAs {
         FormatName::JepsenLog => Format::JepsenLog,
     });
     ReadAs { format, options: ImportOptions { independent: args.independent } }
-}
-
-pub(super) fn load(args: &CheckArgs, file: &Path, fields: &FieldPolicy) -> Result<Loaded, Failure> {
-    let ReadAs { format, options } = read_as(args);
-    let (reader, format) = history_file::open_within(file, format, args.mem)?;
-    let loaded = history_file::load_with_fields(reader, format, file, options, fields)?;
-    super::fields::refuse_beside_value(&loaded.reading.history.assumptions, fields, file)?;
-    Ok(loaded)
 }
 
 /// What the checkers of one input may spend: the events that it holds in memory come off, and what

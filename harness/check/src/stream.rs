@@ -57,8 +57,8 @@ pub(super) fn judge(
             open.insert(event.process, event);
         } else if let Some(invoke) = open.remove(&event.process) {
             let [argument, result] = fields.unchecked(&invoke, Some(&event), events.symbols());
-            argument.map_or(Ok(()), |field| refuse((index, field)))?;
-            unchecked_result = unchecked_result.or(result.map(|field| (index, field)));
+            argument.into_iter().try_for_each(|field| refuse((index, field)))?;
+            unchecked_result = unchecked_result.or(result.into_iter().next().map(|it| (index, it)));
         }
         let mut nil = events.nil_answer();
         if is_absent_read(&event, events.symbols()) {
@@ -85,7 +85,7 @@ pub(super) fn judge(
             return Ok(answer(input, format, damage, Ending::Invalid(violation), count));
         }
     }
-    needs::invocations(needs::of_object(question), &events.remarks(), &file, 1)?;
+    needs::invocations_by_remarks(needs::of_object(question), &events.remarks(), &file, 1)?;
     let damage = events.torn().map(|torn| torn.to_string());
     let doubt = events.assumptions().doubt().or(activity.why_vacuous()).or(observed.why_vacuous());
     let ending = match (live.finish(), doubt) {
@@ -103,7 +103,9 @@ pub(super) fn judge(
             "nil reads were unconstrained ({silent_reads} in all); --nil-read found checks them"
         )
     });
-    Ok(Answer { last_note, ..answer(input, format, damage, ending, count) })
+    let mut answer = answer(input, format, damage, ending, count);
+    answer.notes.extend(fields.describe_others(input, &events.assumptions()));
+    Ok(Answer { last_note, ..answer })
 }
 
 /// A violation proves nothing if the stream's writes were checked with incomplete values.
@@ -133,6 +135,6 @@ fn answer(
         }
     };
     let verdict = HistoryVerdict { verdict, judgements: Vec::new(), stats: Stats::default() };
-    let answer = Answer::new(input, Some(format), damage.into_iter().collect(), verdict);
-    Answer { events_read: Some(events), certain_at, ..answer }
+    let answer = Answer::new(input, damage.into_iter().collect(), verdict);
+    Answer { format: Some(format), events_read: Some(events), certain_at, ..answer }
 }

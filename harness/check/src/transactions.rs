@@ -1,75 +1,179 @@
-//! Transactions from a file to their verdict.
-//!
-//! A file of our own lines goes straight into the table of transactions. Other inputs are read
-//! into a history first.
+//! Transactions from a history to their verdict. Each independent key is checked by itself.
 
 use super::answer::{Answer, doubt};
-use super::fields::{FieldCheck, is_transaction, refuse_beside_value};
-use super::{drawings, keys, lost_writes, needs, question};
+use super::model::Model;
+use super::task::Task;
+use super::{drawings, lost_writes, needs};
 use checkers::final_state::count_lost_in_table;
+use checkers_core::history::History;
 use checkers_core::history::import::Format;
 use checkers_core::history::jsonl::Reading;
-use checkers_core::history::{EventType, History};
-use checkers_core::verdict::Verdict;
-use checkers_linearizable::multi_register::{MultiRegister, has_repeated_values};
+use checkers_core::stats::stats;
+use checkers_core::verdict::{Judgement, Verdict};
+use checkers_core::words::quoted;
+use checkers_linearizable::multi_register::{
+    MultiRegister, has_deletes, has_reads, has_repeated_values,
+};
 use checkers_linearizable::{Semantics, check_model};
-use checkers_transactions::lattice::Model;
-use checkers_transactions::{Kind, ReadError, Table, collect};
-use harness_case::cli::check::CheckArgs;
+use checkers_transactions::lattice;
+use checkers_transactions::{
+    Kind, NO_DEPENDENCIES, ReadError, Table, collect, has_acknowledged_read,
+};
 use harness_config::exit::Failure;
 use harness_run::verdict::judge::{
-    HistoryVerdict, Spend, TxnQuestion, judge_transactions, judge_within,
+    HistoryVerdict, Question, Spend, TxnQuestion, judge_transactions, judge_within, merged,
 };
-use harness_store::history_file::{self, Loaded};
-use std::path::Path;
-use std::time::Instant;
+use rayon::prelude::*;
 
-/// Judges one input.
+const NO_READ: &str = "vacuous: no acknowledged transaction read anything, so any system would \
+                       pass; record successful reads, such as final reads";
+
+/// What helps whoever named the wrong model.
+const OTHER_MODEL: &str = "\nis --model correct? see: tribunal list models";
+
+const KEY_CHARS_MAX: usize = 80;
+
+/// So many notes name the operations that are no transactions.
+const LEFT_OUT_MAX: usize = 16;
+
+/// A shortcut for a large file of our own lines, which goes straight into a table of transactions.
+/// It returns nothing if any other step of the pipeline could have something to do.
+pub(super) fn judge_without_history(task: &Task<'_>) -> Option<Result<Answer, Failure>> {
+    let (Model::BuiltIn(Question::Transactions(asked)), args) =
+        (task.request.model, task.request.args)
+    else {
+        return None;
+    };
+    if !task.file.is_file() || args.independent || task.request.keeps_history {
+        return None;
+    }
+    let (reader, format) = task.open().ok().filter(|(_, format)| *format == Format::Jsonl)?;
+    let name = task.file.display().to_string();
+    let reading = match checkers_transactions::read(reader, &name, asked.kind) {
+        Ok(reading) if reading.table.may_lack_fields() => return None,
+        Ok(reading) => reading,
+        Err(error) => {
+            let hint = if matches!(error, ReadError::Misfit { .. }) { OTHER_MODEL } else { "" };
+            return Some(Err(Failure::Usage(format!("{error}{hint}"))));
+        }
+    };
+    let tables = [(None, reading.table)];
+    let mut answer = judge_tables(task, asked, &tables, 0);
+    if may_need_search(asked, &tables, &answer.verdict.verdict)
+        && let Ok(loaded) = task.load()
+        && has_repeated_values(&loaded.reading.history)
+    {
+        let history = &loaded.reading.history;
+        decide_by_search(history, asked, task.spend(history.len()), &mut answer.verdict);
+    }
+    answer.notes.splice(..0, reading.torn.map(|torn| format!("{name}: {torn}")));
+    answer.notes.extend(draw(task, &answer.verdict.verdict));
+    Some(Ok(Answer { format: Some(format), ..answer }))
+}
+
 pub(super) fn judge(
-    args: &CheckArgs,
+    task: &Task<'_>,
     asked: &TxnQuestion,
-    fields: &FieldCheck<'_>,
-    input: &str,
-    file: &Path,
+    reading: &Reading,
 ) -> Result<Answer, Failure> {
-    let Read { table, mut notes, format, mut reading } = read(args, file, asked, fields)?;
-    let began = Instant::now();
-    let left_out = table.left_out().iter();
-    notes.extend(left_out.map(|left| format!("ignored: {left}, which are not transactions")));
-    let (mut verdict, lost) = rayon::join(
-        || judge_transactions(input, &table, asked, question::spend(args, 0)),
-        || count_lost_in_table(&table),
-    );
-    let is_undecided = matches!(verdict.verdict, Verdict::Unknown { .. })
-        && asked.kind == Kind::RwRegister
-        && table.doubt().is_none()
-        && checkers_transactions::has_acknowledged_read(&table);
-    if reading.is_none() && (is_undecided || table.may_lack_fields()) {
-        reading = Some(question::load(args, file, &fields.policy)?.reading);
+    let history = &reading.history;
+    needs::invocations(needs::of_transactions(asked), task.file, reading)?;
+    let tables = match collect::tables_by_key(history, asked.kind) {
+        Ok(tables) => tables,
+        Err(_) if asked.kind == Kind::RwRegister && has_deletes(history) => {
+            return Ok(judge_with_deletes(task, asked, history));
+        }
+        Err(misfit) => {
+            let problem = format!("{}{OTHER_MODEL}", misfit.problem);
+            return Err(task.refusal(reading.line(misfit.index), problem));
+        }
+    };
+    let named = tables.into_iter().map(|(key, table)| (key.map(|it| history.text(it)), table));
+    let tables = Vec::from_iter(named);
+    let mut answer = judge_tables(task, asked, &tables, history.len());
+    if tables.len() > 1 {
+        answer.verdict.stats = stats(history);
     }
-    if let Some(reading) = &reading {
-        if is_undecided && has_repeated_values(&reading.history) {
-            let time = args.budget.saturating_sub(began.elapsed());
-            let spend = Spend { time, ..question::spend(args, reading.history.len()) };
-            decide_by_search(&reading.history, asked, spend, &mut verdict);
-        }
-        if table.may_lack_fields() && !table.is_empty() {
-            fields.refuse(reading, file, &verdict.verdict)?;
-        }
-    }
-    doubt(&mut verdict, (!checkers_transactions::has_acknowledged_read(&table)).then_some(NO_READ));
-    notes.extend(lost_writes::report(lost, &mut verdict));
-    let mut answer = Answer::new(input, Some(format), notes, verdict);
-    if let Some(folder) = &args.elle.directory {
-        let place = args.inputs.iter().position(|other| other == input).unwrap_or_default() + 1;
-        let own = (args.inputs.len() > 1).then(|| format!("{place}-{input}"));
-        // A verdict is worth more than its drawings: what could not be written is noted.
-        match drawings::write(args, folder, own.as_deref(), &answer.verdict.verdict) {
-            Ok(notes) => answer.notes.extend(notes),
-            Err(failure) => answer.notes.push(failure.to_string()),
-        }
+    if may_need_search(asked, &tables, &answer.verdict.verdict) && has_repeated_values(history) {
+        decide_by_search(history, asked, task.spend(history.len()), &mut answer.verdict);
     }
     Ok(answer)
+}
+
+/// The table of each independent key.
+type Tables<'a> = [(Option<&'a str>, Table)];
+
+fn judge_tables(
+    task: &Task<'_>,
+    asked: &TxnQuestion,
+    tables: &Tables<'_>,
+    events: usize,
+) -> Answer {
+    let left_out = tables.iter().flat_map(|(_, table)| table.left_out()).take(LEFT_OUT_MAX);
+    let mut notes =
+        Vec::from_iter(left_out.map(|left| format!("ignored: {left}, which are not transactions")));
+    // A history is vacuous only if all of its keys are.
+    let has_successes = |(_, table): &&(_, Table)| {
+        table.txns().any(|(_, txn)| txn.is_ok()) || table.doubt().is_some()
+    };
+    let mut tested = Vec::from_iter(tables.iter().filter(has_successes));
+    if tested.is_empty() {
+        tested.extend(tables.first());
+    }
+    let (all, lost) = rayon::join(
+        || {
+            let judge = |(_, table): &&(_, Table)| {
+                judge_transactions(task.input, table, asked, task.spend(events))
+            };
+            tested.par_iter().map(judge).collect::<Vec<_>>()
+        },
+        || tables.iter().map(|(_, table)| count_lost_in_table(table)).sum(),
+    );
+    let vacuous = Verdict::Unknown { why: NO_DEPENDENCIES.to_owned() };
+    let is_vacuous = |it: &HistoryVerdict| it.verdict == vacuous;
+    let mut all = Vec::from_iter(tested.iter().map(|(key, _)| *key).zip(all));
+    if !all.iter().all(|(_, it)| is_vacuous(it)) {
+        all.retain(|(_, it)| !is_vacuous(it));
+    }
+    let first = |word| all.iter().find(|(_, it)| it.verdict.word() == word);
+    let decisive = first("invalid").or(first("unknown"));
+    let mut verdict = decisive.unwrap_or(&all[0]).1.clone();
+    if let (Some(key), true) = (decisive.and_then(|(key, _)| *key), tables.len() > 1) {
+        notes.push(format!("the verdict is that of the key {}", quoted(key, KEY_CHARS_MAX)));
+    } else if tables.len() > 1 {
+        let figures = &mut verdict.judgements[0].figures;
+        figures
+            .retain(|figure| all.iter().all(|(_, it)| it.judgements[0].figures.contains(figure)));
+        figures.retain(|(_, text)| text.parse::<u64>().is_err());
+        figures.push(("independent keys".to_owned(), tables.len().to_string()));
+    }
+    doubt(&mut verdict, (!tables.iter().any(|it| has_acknowledged_read(&it.1))).then_some(NO_READ));
+    notes.extend(lost_writes::report(lost, &mut verdict));
+    let may_lack_fields = tables.iter().any(|(_, it)| it.may_lack_fields() && !it.is_empty());
+    Answer { may_lack_fields, ..Answer::new(task.input, notes, verdict) }
+}
+
+fn may_need_search(asked: &TxnQuestion, tables: &Tables<'_>, verdict: &Verdict) -> bool {
+    matches!(verdict, Verdict::Unknown { .. })
+        && asked.kind == Kind::RwRegister
+        && tables.iter().all(|(_, table)| table.doubt().is_none())
+        && tables.iter().any(|(_, table)| has_acknowledged_read(table))
+}
+
+/// All deletes write the same value, so only the search can decide.
+fn judge_with_deletes(task: &Task<'_>, asked: &TxnQuestion, history: &History) -> Answer {
+    let why = "with deletes, only strict serializability can be decided: no order of the \
+               transactions was found that follows real time";
+    let judgement = Judgement {
+        checker: "rw-register".to_owned(),
+        claim: format!("{} claims {} transactions", task.input, asked.promise),
+        verdict: Verdict::Unknown { why: why.to_owned() },
+        figures: Vec::new(),
+    };
+    let mut verdict = merged(vec![judgement], stats(history));
+    decide_by_search(history, asked, task.spend(history.len()), &mut verdict);
+    doubt(&mut verdict, (!has_reads(history)).then_some(NO_READ));
+    Answer::new(task.input, Vec::new(), verdict)
 }
 
 /// Where values repeat, cycles decide nothing. A linearization satisfies every consistency model,
@@ -89,7 +193,7 @@ fn decide_by_search(
             budget,
         )
     });
-    let is_strict = asked.options.models.iter().any(|it| it == Model::StrictSerializable);
+    let is_strict = asked.options.models.iter().any(|it| it == lattice::Model::StrictSerializable);
     if found.verdict == Verdict::Valid
         || is_strict && matches!(found.verdict, Verdict::Invalid { .. })
     {
@@ -97,75 +201,13 @@ fn decide_by_search(
     }
 }
 
-/// Whether every operation is invoked with a key and a transaction.
-fn has_keys_in_values(history: &History) -> bool {
-    let mut invocations = history
-        .events()
-        .iter()
-        .filter(|it| it.kind == EventType::Invoke && it.process.number().is_some());
-    !history.operations().is_empty()
-        && invocations.all(|event| {
-            let value = history.datum(event.value).to_json();
-            !is_transaction(&value) && is_transaction(&value[1])
-        })
-}
-
-const NO_READ: &str = "vacuous: no acknowledged transaction read anything, so any system would \
-                       pass; record successful reads, such as final reads";
-
-/// What helps whoever named the wrong model.
-const OTHER_MODEL: &str = "\nis --model correct? see: tribunal list models";
-
-/// Transactions from a file.
-struct Read {
-    table: Table,
-    notes: Vec<String>,
-    format: Format,
-    /// Kept only if its file cannot be read again in the same way.
-    reading: Option<Reading>,
-}
-
-fn read(
-    args: &CheckArgs,
-    file: &Path,
-    asked: &TxnQuestion,
-    fields: &FieldCheck<'_>,
-) -> Result<Read, Failure> {
-    let (kind, read_as) = (asked.kind, question::read_as(args));
-    let (reader, format) = history_file::open_within(file, read_as.format, args.mem)?;
-    if format == Format::Jsonl && file.is_file() && !args.independent {
-        let name = file.display().to_string();
-        let reading = checkers_transactions::read(reader, &name, kind).map_err(|error| {
-            let hint = match error {
-                ReadError::Misfit { .. } => OTHER_MODEL,
-                ReadError::File(_) => "",
-            };
-            Failure::Usage(format!("{error}{hint}"))
-        })?;
-        let notes = reading.torn.map(|torn| format!("{name}: {torn}")).into_iter().collect();
-        return Ok(Read { table: reading.table, notes, format, reading: None });
-    }
-    let loaded =
-        history_file::load_with_fields(reader, format, file, read_as.options, &fields.policy)?;
-    refuse_beside_value(&loaded.reading.history.assumptions, &fields.policy, file)?;
-    let Loaded { mut reading, mut notes, format } = loaded;
-    let has_moved_keys =
-        has_keys_in_values(&reading.history) && reading.history.take_declared_keys_out_of_values();
-    notes.extend((has_moved_keys && !args.independent).then(|| keys::FOUND.to_owned()));
-    let real_time = needs::of_transactions(asked);
-    needs::invocations(real_time, &reading.remarks, file, reading.line(0))?;
-    match collect::table(&reading.history, kind) {
-        Ok(table) => {
-            let reading = (has_moved_keys || !file.is_file()).then_some(reading);
-            Ok(Read { table, notes, format, reading })
-        }
-        Err(misfit) => {
-            let line = reading.line(misfit.index);
-            Err(Failure::Usage(format!(
-                "{}:{line}: {}{OTHER_MODEL}",
-                file.display(),
-                misfit.problem
-            )))
-        }
-    }
+/// Writes the anomalies to `--directory`, and returns notes on that. A verdict is worth more than
+/// its drawings, so a failure is only a note too.
+pub(super) fn draw(task: &Task<'_>, verdict: &Verdict) -> Vec<String> {
+    let (args, input) = (task.request.args, task.input);
+    let Some(directory) = &args.elle.directory else { return Vec::new() };
+    let place = args.inputs.iter().position(|other| other == input).unwrap_or_default() + 1;
+    let own = (args.inputs.len() > 1).then(|| format!("{place}-{input}"));
+    drawings::write(args, directory, own.as_deref(), verdict)
+        .unwrap_or_else(|failure| vec![failure.to_string()])
 }

@@ -10,6 +10,8 @@ use harness_run::verdict::judge::Question;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum By {
     Objects,
+    /// Also the invariant of counters.
+    States,
     Transactions,
     /// Transactions over registers: the order of their versions needs assumptions.
     Registers,
@@ -19,7 +21,8 @@ enum By {
 impl By {
     fn uses(self, question: &Question) -> bool {
         match (self, question) {
-            (Self::Objects, Question::Object(_))
+            (Self::Objects | Self::States, Question::Object(_))
+            | (Self::States, Question::Invariant(Invariant::Counter, _))
             | (Self::Transactions, Question::Transactions(_)) => true,
             (Self::Registers, Question::Transactions(asked)) => asked.kind == Kind::RwRegister,
             (Self::Invariant(by), Question::Invariant(asked, _)) => by == *asked,
@@ -30,7 +33,7 @@ impl By {
     /// The flags that ask such a question.
     fn flags(self) -> String {
         match self {
-            Self::Objects => "an object, such as --model cas-register".to_owned(),
+            Self::Objects | Self::States => "an object, such as --model cas-register".to_owned(),
             Self::Transactions => "transactions, such as --model list-append".to_owned(),
             Self::Registers => "--model rw-register".to_owned(),
             // The object of that name is asked for without it.
@@ -47,8 +50,8 @@ pub(super) fn refuse(args: &CheckArgs, question: Option<&Question>) -> Result<()
     let elle: &ElleArgs = &args.elle;
     let options = [
         ("--semantics", args.semantics.is_some(), By::Objects),
-        ("--initial", args.initial.is_some(), By::Objects),
-        ("--nil-read", args.nil_read.is_some(), By::Objects),
+        ("--initial", args.initial.is_some(), By::States),
+        ("--nil-read", args.nil_read.is_some(), By::States),
         ("--failed-cas", args.failed_cas.is_some(), By::Objects),
         ("--open", args.open.is_some(), By::Objects),
         ("--permits", args.permits.is_some(), By::Objects),

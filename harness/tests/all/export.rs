@@ -104,6 +104,7 @@ fn verdicts(directory: &Path, files: &[String], flags: &str) -> Vec<String> {
     let answers = answers.and_then(Result::ok).unwrap_or_else(|| panic!("{text}"));
     let verdict = |answer: &Value| match answer["verdict"].as_str() {
         Some(word) => word.to_owned(),
+        None if answer["error"].to_string().contains("under one meaning") => "ambiguous".to_owned(),
         None => panic!("{answer}"),
     };
     answers.iter().map(verdict).collect()

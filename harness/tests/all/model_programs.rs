@@ -64,7 +64,9 @@ fn a_broken_model_is_named_with_its_operation_and_its_error_output() {
         ("yield 'x' * 5_000_000", 2, &["more than 4 MiB"]),
         ("yield {1: 2}", 2, &["only strings as keys"]),
         ("return state", 2, &["has to yield"]),
-        ("yield print('noise' * 99999) or 1", 0, &["accepts changed results of read"]),
+        ("yield print('noise' * 99999) or 1", 2, &["no result depends on the state"]),
+        ("yield from [1] * (state or op.f == 'write')", 0, &["accepts changed results of read"]),
+        ("yield from [2] * (op.f == 'write'); return 'no read fits'", 1, &["says: no read fits"]),
     ] {
         let source = format!(
             "import time, tribunal_model\ndef step(state, op): {body}\ntribunal_model.serve(step)"

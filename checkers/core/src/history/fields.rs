@@ -18,6 +18,9 @@ pub struct FieldPolicy {
     pub is_verbatim: bool,
     /// Whether an `Output` that equals its argument may be a result, such as the sum after an add.
     pub distrusts_echoes: bool,
+    /// Whether the caller accounts for every field afterwards. The reader then keeps the values of
+    /// other fields, and notes the unchecked ones instead of refusing the first.
+    pub is_accounted_later: bool,
 }
 
 impl FieldPolicy {
@@ -53,5 +56,15 @@ impl UncheckedField {
     /// `place` precedes the name in the message.
     pub fn new(place: &'static str, name: &str, found: &Json) -> Self {
         Self { place, name: quote(name), found: quote(&found.to_string()) }
+    }
+
+    /// The argument of `--ignore-field` for it.
+    pub fn name(&self) -> &str {
+        &self.name
+    }
+
+    /// Its place and its value, for a list of several.
+    pub fn describe(&self) -> String {
+        format!("{}{} is {}", self.place, self.name, self.found)
     }
 }

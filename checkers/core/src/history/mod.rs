@@ -17,7 +17,9 @@ pub mod activity;
 #[doc(hidden)]
 pub mod assumptions;
 mod balances;
+mod clients;
 pub mod completed;
+mod edit;
 mod edn;
 mod event;
 pub mod fault_action;
@@ -64,6 +66,8 @@ pub struct History {
     unsaid_is_unknown: bool,
     /// The first event that its file marks as part of a final read.
     final_from: Option<u32>,
+    /// The recorded client of each process that an import has made to pair its events.
+    clients: rustc_hash::FxHashMap<Process, Process>,
     #[doc(hidden)]
     pub assumptions: assumptions::Assumptions,
     /// What follows from all events, noted while they were read or once somebody has asked.

@@ -88,6 +88,34 @@ pub fn is_acknowledgement(result: &Json) -> bool {
     *result == true || (result.is_string() || result.is_null()) && report(result) == Report::Success
 }
 
+/// Whether an error says by itself that its client has lost track of the operation. Any other one
+/// may also be a rejection, so a check tries both meanings.
+pub(super) fn reports_lost_contact(error: &str) -> bool {
+    const WORDS: [&str; 9] = [
+        "timeout",
+        "timedout",
+        "deadline",
+        "eof",
+        "connection",
+        "cancel",
+        "unknown",
+        "maybe",
+        "indeterminate",
+    ];
+    let error = normalized(error);
+    WORDS.iter().any(|word| error.contains(word))
+}
+
+/// Whether an error says that the key does not exist.
+pub fn reports_absence(error: &str) -> bool {
+    report(&error.into()) == Report::NoSuchKey
+}
+
+/// Whether a field may name the owner of a lock.
+pub fn is_owner(name: &str) -> bool {
+    matches!(normalized(name).as_str(), "client" | "clientid" | "process" | "owner")
+}
+
 /// Lower-case letters and digits only, so that `Timed-Out` and `timed_out` are one word.
 fn normalized(text: &str) -> String {
     text.chars().filter(|c| c.is_alphanumeric()).flat_map(char::to_lowercase).collect()
@@ -187,17 +215,18 @@ impl Answer {
         }
     }
 
-    /// Reads `Output`.
-    pub(super) fn add_output(&mut self, output: &Json) -> Result<(), UncheckedField> {
+    /// Reads `Output`, and returns the fields that it does not understand.
+    pub(super) fn add_output(&mut self, output: &Json) -> Vec<UncheckedField> {
         let Json::Object(fields) = output else {
-            let understood = self.add(Role::Result, output);
-            return understood.ok_or_else(|| UncheckedField::new("", "Output", output));
+            let is_understood = self.add(Role::Result, output).is_some();
+            return Vec::from_iter(
+                (!is_understood).then(|| UncheckedField::new("", "Output", output)),
+            );
         };
-        for (name, value) in fields.iter().filter(|(_, value)| !value.is_null()) {
-            let understood = role(name).and_then(|role| self.add(role, value));
-            understood.ok_or_else(|| UncheckedField::new("Output.", name, value))?;
-        }
-        Ok(())
+        let set = fields.iter().filter(|(_, value)| !value.is_null());
+        set.filter(|(name, value)| role(name).and_then(|role| self.add(role, value)).is_none())
+            .map(|(name, value)| UncheckedField::new("Output.", name, value))
+            .collect()
     }
 
     /// Uses this value if `Output` had none.
@@ -301,7 +330,7 @@ mod tests {
 
     fn outcome(expects: Expects, output: &Json) -> Result<Outcome, UncheckedField> {
         let mut answer = Answer::new(expects);
-        answer.add_output(output).map(|()| answer.finish())
+        answer.add_output(output).pop().map_or(Ok(answer.finish()), Err)
     }
 
     #[test]

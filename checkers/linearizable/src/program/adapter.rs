@@ -1,11 +1,12 @@
 //! A model program behind the trait [`Model`], with interned states and cached transitions.
 
-use super::ProgramModel;
-use super::protocol::{self, CHARS_MAX, Description, Greeting, ModelError, Operation};
+use super::protocol::{self, CHARS_MAX, Description, Greeting, ModelError, Operation, Successors};
+use super::{ProgramModel, operations};
+use crate::calls;
 use crate::intern::Interner;
-use crate::model::{Answer, Call, Misfit, Model, Part, Timed};
+use crate::model::{Call, Misfit, Model, Part, Timed};
 use checkers_core::budget::Budget;
-use checkers_core::history::Datum;
+use checkers_core::history::{Datum, EventType, History};
 use checkers_core::words::quoted;
 use rayon::prelude::*;
 use rustc_hash::FxHashMap;
@@ -23,19 +24,25 @@ pub(super) type TextId = u32;
 pub(super) struct Op {
     pub(super) id: TextId,
     is_read_only: bool,
+    is_indeterminate: bool,
 }
 
 /// What the program has answered. It outlives a check, since crash states share most operations.
 pub(super) struct Cache {
     texts: Interner<Arc<str>>,
+    /// Of all transitions.
+    targets: u64,
     pub(super) transitions: FxHashMap<(TextId, TextId), Box<[TextId]>>,
     /// The states and operations of those that the current check has added.
     pub(super) added: Vec<(TextId, TextId)>,
+    /// Why the program has rejected an operation in a state, where it has said so.
+    pub(super) reasons: FxHashMap<(TextId, TextId), TextId>,
 }
 
 impl Cache {
     pub(super) fn new() -> Self {
-        Self { texts: Interner::new(), transitions: FxHashMap::default(), added: Vec::new() }
+        let (transitions, added, reasons) = Default::default();
+        Self { texts: Interner::new(), transitions, added, reasons, targets: 0 }
     }
 
     fn intern(&mut self, text: &str) -> TextId {
@@ -43,7 +50,8 @@ impl Cache {
     }
 
     pub(super) fn bytes(&self) -> u64 {
-        self.texts.bytes() + self.transitions.len() as u64 * TRANSITION_BYTES
+        let entries = (self.transitions.len() + self.reasons.len()) as u64;
+        self.texts.bytes() + entries * TRANSITION_BYTES + self.targets * size_of::<TextId>() as u64
     }
 }
 
@@ -55,8 +63,10 @@ pub(super) struct Adapter<'a> {
     /// The first error, and what the program was asked. From then on no new step is possible, so
     /// every search ends soon, and its result means nothing.
     pub(super) failure: OnceLock<(ModelError, String)>,
-    /// Set once some step has led to another state.
-    pub(super) has_changed: OnceLock<()>,
+    /// The first other state that some step has led to.
+    pub(super) changed_state: OnceLock<TextId>,
+    /// Set once some state has contradicted a recorded result.
+    pub(super) has_rejected: OnceLock<()>,
 }
 
 impl Adapter<'_> {
@@ -73,34 +83,49 @@ impl Adapter<'_> {
     }
 
     pub(super) fn fail_at(&self, state: TextId, op: TextId, error: ModelError) {
-        let op = quoted(&self.operation(op).to_string(), CHARS_MAX);
+        let op = quoted(&protocol::in_words(&self.text(op)), CHARS_MAX);
         let request = format!("`{op}` in the state {}", quoted(&self.text(state), CHARS_MAX));
         let _ = self.failure.set((error, request));
     }
 
-    /// Splits the operations by the partition keys and the views of the program.
-    pub(super) fn partition(&self, whole: &Part<Op>) -> Vec<Part<Op>> {
-        let ids = Vec::from_iter(whole.ops.iter().map(|it| it.op.id));
+    /// The operations that the program gets, in the order of their invocations.
+    pub(super) fn read_operations(&self, history: &History) -> Vec<Timed<Op>> {
+        let mut cache = self.cache();
+        let read = |&op| {
+            let id = cache.intern(&operations::to_json(history, op, &self.greeting)?);
+            let is_read_only =
+                self.program.declared.read_only.iter().any(|f| f == history.text(op.f()));
+            let is_indeterminate = op.outcome(history) == EventType::Info;
+            let Timed { invoke, ret, info, .. } = calls::time(history, op);
+            Some(Timed { op: Op { id, is_read_only, is_indeterminate }, invoke, ret, info })
+        };
+        history.operations().iter().filter_map(read).collect()
+    }
+
+    /// Splits the operations by their independent keys, and then by the partition keys and the
+    /// views of the program.
+    pub(super) fn partition(&self, history: &History, all: &[Timed<Op>]) -> Vec<Part<Op>> {
+        let ids = Vec::from_iter(all.iter().map(|it| it.op.id));
         let descriptions: Vec<_> =
             ids.par_chunks(OPERATIONS_PER_REQUEST).flat_map_iter(|it| self.describe(it)).collect();
         let (mut parts, mut numbers) = (Vec::new(), FxHashMap::default());
-        for (mut timed, description) in whole.ops.iter().copied().zip(descriptions) {
+        for (mut timed, description) in all.iter().copied().zip(descriptions) {
             timed.op.is_read_only = description.read_only.unwrap_or(timed.op.is_read_only);
             if timed.op.is_read_only && timed.is_optional() {
                 continue;
             }
             let of_views = description.views.into_iter().map(|view| {
-                let text =
-                    Operation { view: Some(view.clone()), ..self.operation(timed.op.id) }.to_text();
+                let text = operations::with_view(&self.text(timed.op.id), &view);
                 ((true, view), Op { id: self.cache().intern(&text), ..timed.op })
             });
+            let key = history.events()[timed.invoke as usize].key;
+            let key = key.filter(|_| self.program.declared.has_independent_keys);
             for (group, op) in of_views.chain([((false, description.partition), timed.op)]) {
-                let number =
-                    *numbers.entry(group).or_insert_with_key(|(_, key): &(bool, Value)| {
-                        let name = (!key.is_null()).then(|| quoted(&key.to_string(), CHARS_MAX));
-                        parts.push(Part { name, ops: Vec::<Timed<Op>>::new() });
-                        parts.len() - 1
-                    });
+                let number = *numbers.entry((key, group)).or_insert_with_key(|(_, (_, inner))| {
+                    let name = part_name(key.map(|key| history.text(key)), inner);
+                    parts.push(Part { name, ops: Vec::<Timed<Op>>::new() });
+                    parts.len() - 1
+                });
                 let ops = &mut parts[number].ops;
                 if ops.last().is_none_or(|last| last.invoke != timed.invoke) {
                     ops.push(Timed { op, ..timed });
@@ -128,7 +153,7 @@ impl Adapter<'_> {
             false => protocol::describe(&*self.program.transport, &texts),
         };
         described.unwrap_or_else(|error| {
-            let first = quoted(&self.operation(ops[0]).to_string(), CHARS_MAX);
+            let first = quoted(&protocol::in_words(&self.text(ops[0])), CHARS_MAX);
             let _ = self
                 .failure
                 .set((error, format!("the description of the operations from `{first}` on")));
@@ -141,7 +166,8 @@ impl Adapter<'_> {
             return Err(ModelError::OutOfTime);
         }
         let before = self.text(state);
-        let states = protocol::step(&*self.program.transport, &before, &self.text(op.id))?;
+        let Successors { states, why } =
+            protocol::step(&*self.program.transport, &before, &self.text(op.id))?;
         if op.is_read_only && states.iter().any(|it| !protocol::is_same_state(&before, it.get())) {
             return Err(ModelError::ChangedByRead);
         }
@@ -149,38 +175,36 @@ impl Adapter<'_> {
         if cache.bytes() > self.budget.bytes_max {
             return Err(ModelError::TooManyStates(self.budget.bytes_max >> 20));
         }
-        let targets = states
+        let targets: Box<[TextId]> = states
             .iter()
             .map(|it| if op.is_read_only { state } else { cache.intern(it.get()) })
             .collect();
+        if let Some(why) = why.map(|why| cache.intern(&why)) {
+            cache.reasons.insert((state, op.id), why);
+        }
+        cache.targets += targets.len() as u64;
         cache.added.push((state, op.id));
         Ok(cache.transitions.entry((state, op.id)).or_insert(targets).clone())
     }
+}
+
+fn part_name(independent_key: Option<&str>, partition: &Value) -> Option<String> {
+    let name = match (independent_key, partition) {
+        (None, Value::Null) => return None,
+        (None, partition) => partition.to_string(),
+        (Some(key), Value::Null) => key.to_owned(),
+        (Some(key), partition) => format!("[{key},{partition}]"),
+    };
+    Some(quoted(&name, CHARS_MAX))
 }
 
 impl Model for Adapter<'_> {
     type Op = Op;
     type State = TextId;
 
-    fn read(&self, call: &Call<'_>) -> Result<Option<Op>, Misfit> {
-        let (outcome, result, error) = match &call.answer {
-            Answer::Ok(result) => ("ok", result.to_json(), None),
-            Answer::Unknown => ("info", Value::Null, None),
-            Answer::Fail(error) if self.greeting.with_failures => ("fail", Value::Null, *error),
-            Answer::Fail(_) => return Ok(None),
-        };
-        let operation = Operation {
-            f: call.f.to_owned(),
-            key: call.key.map(Datum::to_json).unwrap_or_default(),
-            value: call.argument.to_json(),
-            outcome: outcome.to_owned(),
-            result,
-            error: error.map(str::to_owned),
-            process: call.process.number().filter(|_| self.greeting.with_process),
-            view: None,
-        };
-        let is_read_only = self.program.declared.read_only.contains(&operation.f);
-        Ok(Some(Op { id: self.cache().intern(&operation.to_text()), is_read_only }))
+    /// A [`Call`] has parsed values and lacks the other fields, so [`Self::read_operations`] reads.
+    fn read(&self, _: &Call<'_>) -> Result<Option<Op>, Misfit> {
+        Err(Misfit::Shape("an operation of a recorded history"))
     }
 
     fn initial(&self) -> TextId {
@@ -188,6 +212,13 @@ impl Model for Adapter<'_> {
     }
 
     fn step(&self, state: &TextId, op: &Op, next: &mut Vec<TextId>) {
+        // One cached transition can have so many targets that the search would overrun its time.
+        if self.budget.stopped() {
+            if self.failure.get().is_none() {
+                self.fail_at(*state, op.id, ModelError::OutOfTime);
+            }
+            return;
+        }
         let known = self.cache().transitions.get(&(*state, op.id)).cloned();
         match known.map(Ok).or_else(|| self.failure.get().is_none().then(|| self.ask(*state, *op)))
         {
@@ -196,8 +227,10 @@ impl Model for Adapter<'_> {
                 self.fail_at(*state, op.id, ModelError::Nondeterministic);
             }
             Some(Ok(targets)) => {
-                if targets.iter().any(|it| it != state) {
-                    let _ = self.has_changed.set(());
+                if let Some(changed) = targets.iter().find(|it| *it != state) {
+                    let _ = self.changed_state.set(*changed);
+                } else if targets.is_empty() && !op.is_indeterminate {
+                    let _ = self.has_rejected.set(());
                 }
                 next.extend(targets);
             }
@@ -206,7 +239,7 @@ impl Model for Adapter<'_> {
         }
     }
 
-    /// Keys are independent only if the program says so, in [`Self::partition`].
+    /// Keys are independent only if the program or the user says so, in [`Self::partition`].
     fn part(&self, _: &Call<'_>, _: &Op) -> Option<Datum> {
         None
     }
@@ -216,7 +249,7 @@ impl Model for Adapter<'_> {
     }
 
     fn op_text(&self, op: &Op) -> String {
-        self.operation(op.id).to_string()
+        protocol::in_words(&self.text(op.id))
     }
 
     fn state_text(&self, state: &TextId) -> String {

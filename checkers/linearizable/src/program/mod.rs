@@ -2,6 +2,7 @@
 
 mod adapter;
 mod hints;
+mod operations;
 mod protocol;
 mod sanity;
 #[cfg(test)]
@@ -9,10 +10,11 @@ mod tests;
 
 pub use protocol::Transport;
 
+use crate::calls::Calls;
 use crate::engine::{Engine, Found, Limits, Outcome};
 use crate::model::Part;
 use crate::rounds::Rounds;
-use crate::{Question, Semantics, calls, conclude, frontier};
+use crate::{Question, Semantics, conclude, frontier};
 use adapter::{Adapter, Cache, Op};
 use checkers_core::budget::Budget;
 use checkers_core::history::{EventType, History};
@@ -21,6 +23,7 @@ use checkers_core::vacuity::UNTESTED;
 use checkers_core::verdict::{Evidence, Judgement, OrderEvidence, VIOLATED_FIGURE, Verdict};
 use checkers_core::words::quoted;
 use protocol::{CHARS_MAX, ModelError};
+use rustc_hash::FxHashSet;
 use std::sync::{Mutex, OnceLock, PoisonError};
 
 /// The name of the check.
@@ -38,6 +41,8 @@ pub struct Declarations {
     pub read_only: Vec<String>,
     /// A JSON pointer to the revision in a result.
     pub order: Option<String>,
+    /// Whether each key has a state of its own, whatever the program says.
+    pub has_independent_keys: bool,
 }
 
 /// A model program, with what it has answered so far. It checks one history at a time.
@@ -66,6 +71,11 @@ impl ProgramModel {
         Some(self.describe_failure(&question, &error, "its initial state"))
     }
 
+    /// Whether the program asks for the fields beside the values.
+    pub fn takes_fields(&self) -> bool {
+        protocol::init(&*self.transport).is_ok_and(|greeting| greeting.with_fields)
+    }
+
     /// Judges a history. If the program misbehaves, the verdict is `unknown`.
     pub fn check(&mut self, claim: &str, history: &History, budget: &Budget<'_>) -> Judgement {
         // The cache and the search get half of the memory each.
@@ -82,7 +92,8 @@ impl ProgramModel {
                     greeting,
                     budget,
                     failure: OnceLock::new(),
-                    has_changed: OnceLock::new(),
+                    changed_state: OnceLock::new(),
+                    has_rejected: OnceLock::new(),
                 };
                 adapter.judge(&question, history)
             }
@@ -133,14 +144,14 @@ impl Adapter<'_> {
     }
 
     fn judge(&self, question: &Question<'_>, history: &History) -> Judgement {
-        let has_answers =
-            history.operations().iter().any(|it| it.outcome(history) == EventType::Ok);
-        let (Ok(mut calls), true) = (calls::read(history, self, question.semantics), has_answers)
-        else {
+        let count =
+            |kind| history.operations().iter().filter(|it| it.outcome(history) == kind).count();
+        if count(EventType::Ok) == 0 {
             let verdict = Verdict::Unknown { why: UNTESTED.to_owned() };
             return question.judgement(verdict, Vec::new()).with_reason(Reason::TooFewOperations);
-        };
-        calls.parts = self.partition(&calls.parts[0]);
+        }
+        let parts = self.partition(history, &self.read_operations(history));
+        let calls = Calls { parts, indeterminate: count(EventType::Info) };
         let search =
             |number: usize, limits: &Limits<'_>| self.search(&calls.parts[number], history, limits);
         let rounds = Rounds::run_from(FIRST_SHARE, calls.parts.len(), self.budget, false, &search);
@@ -166,6 +177,7 @@ impl Adapter<'_> {
             }
             (None, Verdict::Invalid { evidence }) => {
                 self.state_where_it_begins(evidence);
+                self.add_reasons(evidence, rounds.illegal().map(|part| &calls.parts[part]));
                 let name = impossible_function(evidence);
                 judgement.figures.extend(name.map(|it| (VIOLATED_FIGURE.to_owned(), it)));
             }
@@ -176,12 +188,48 @@ impl Adapter<'_> {
                     .extend((!names.is_empty()).then(|| (UNCHECKED_FIGURE.into(), names)));
             }
         }
-        if judgement.verdict == Verdict::Valid && self.has_changed.get().is_none() {
-            let why = "vacuous: no operation changed the state of the model, so nothing was tested";
-            judgement.verdict = Verdict::Unknown { why: why.to_owned() };
-            return judgement.with_reason(Reason::TooFewOperations);
+        let lacking = match judgement.verdict {
+            Verdict::Valid if self.changed_state.get().is_none() => {
+                "no operation changed the state of the model, so nothing was tested"
+            }
+            Verdict::Valid if !self.has_evidence(&calls.parts) => {
+                "no result depends on the state of the model, so any system would pass; record \
+                 successful reads, and reject wrong ones in the model"
+            }
+            _ => return judgement,
+        };
+        judgement.verdict = Verdict::Unknown { why: format!("vacuous: {lacking}") };
+        judgement.with_reason(Reason::TooFewOperations)
+    }
+
+    /// Adds what the program has said about the steps that it has rejected.
+    fn add_reasons<'a>(
+        &self,
+        evidence: &mut Evidence,
+        illegal: impl Iterator<Item = &'a Part<Op>>,
+    ) {
+        let Evidence::Order(OrderEvidence { ops, steps, other_orders, sentence, .. }) = evidence
+        else {
+            return;
+        };
+        let timed = illegal.flat_map(|part| &part.ops);
+        let ids = FxHashSet::from_iter(timed.map(|it| (it.invoke as usize, it.op.id)));
+        let mut first = None;
+        for step in steps.iter_mut().chain(other_orders.iter_mut().flatten()) {
+            let (Some(why_not), Some(op)) = (&mut step.why_not, ops.get(step.op)) else { continue };
+            // The evidence shortens a long state.
+            let is_state = |text: &str| quoted(text, step.before.chars().count()) == step.before;
+            let of_op =
+                Vec::from_iter(self.cache().reasons.iter().filter_map(|((state, id), why)| {
+                    ids.contains(&(op.invoke_index, *id)).then_some((*state, *why))
+                }));
+            if let Some((_, why)) = of_op.into_iter().filter(|it| is_state(&self.text(it.0))).min()
+            {
+                *why_not = format!("{why_not}: {}", self.text(why));
+                first.get_or_insert(why);
+            }
         }
-        judgement
+        sentence.extend(first.map(|why| format!("; the model says: {}", self.text(why))));
     }
 
     /// A counterexample from the middle of a history would look wrong without its first state.

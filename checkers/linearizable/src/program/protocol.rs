@@ -52,6 +52,9 @@ pub(super) struct Greeting {
     pub(super) with_process: bool,
     #[serde(default)]
     pub(super) with_failures: bool,
+    /// Operations that differ in any field are otherwise one, too.
+    #[serde(default)]
+    pub(super) with_fields: bool,
 }
 
 /// An element of the answer to `describe`.
@@ -77,6 +80,8 @@ pub(super) struct Operation {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) process: Option<u32>,
     #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) fields: Option<Value>,
+    #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) view: Option<Value>,
 }
 
@@ -86,22 +91,43 @@ impl Operation {
     }
 }
 
-impl std::fmt::Display for Operation {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.write_str(&self.f)?;
-        for (prefix, part) in [("", &self.value), ("of key ", &self.key)] {
-            if !part.is_null() {
-                write!(f, " {prefix}{part}")?;
-            }
-        }
-        if self.outcome == "ok" { write!(f, " -> {}", self.result) } else { Ok(()) }
+/// The JSON text of an operation in words. Large integers keep their digits.
+pub(super) fn in_words(operation: &str) -> String {
+    #[derive(Deserialize)]
+    struct Parts<'a> {
+        f: String,
+        #[serde(borrow)]
+        key: &'a RawValue,
+        #[serde(borrow)]
+        value: &'a RawValue,
+        #[serde(rename = "type")]
+        outcome: String,
+        #[serde(borrow)]
+        result: &'a RawValue,
     }
+
+    let Ok(Parts { f: mut words, key, value, outcome, result }) = serde_json::from_str(operation)
+    else {
+        return operation.to_owned();
+    };
+    for (prefix, part) in [(" ", value), (" of key ", key)] {
+        if part.get() != "null" {
+            words.extend([prefix, part.get()]);
+        }
+    }
+    if outcome == "ok" {
+        words.extend([" -> ", result.get()]);
+    }
+    words
+}
+
+fn parse<T: DeserializeOwned>(answer: &str) -> Result<T, ModelError> {
+    serde_json::from_str(answer)
+        .map_err(|error| ModelError::Unreadable(quoted(answer, CHARS_MAX), error))
 }
 
 fn call<T: DeserializeOwned>(transport: &dyn Transport, request: &str) -> Result<T, ModelError> {
-    let answer = transport.call(request).map_err(ModelError::NoAnswer)?;
-    serde_json::from_str(&answer)
-        .map_err(|error| ModelError::Unreadable(quoted(&answer, CHARS_MAX), error))
+    parse(&transport.call(request).map_err(ModelError::NoAnswer)?)
 }
 
 pub(super) fn init(transport: &dyn Transport) -> Result<Greeting, ModelError> {
@@ -117,13 +143,32 @@ pub(super) fn describe(
     if all.len() == ops.len() { Ok(all) } else { Err(ModelError::WrongCount(all.len(), ops.len())) }
 }
 
-/// States stay text, so that large integers keep their digits.
+/// The answer to `step`.
+pub(super) struct Successors {
+    /// They stay text, so that large integers keep their digits.
+    pub(super) states: Vec<Box<RawValue>>,
+    /// Why there are none, if the program says so.
+    pub(super) why: Option<String>,
+}
+
 pub(super) fn step(
     transport: &dyn Transport,
     state: &str,
     op: &str,
-) -> Result<Vec<Box<RawValue>>, ModelError> {
-    call(transport, &format!(r#"{{"call":"step","state":{state},"op":{op}}}"#))
+) -> Result<Successors, ModelError> {
+    #[derive(Deserialize)]
+    #[serde(deny_unknown_fields)]
+    struct Rejection {
+        why: String,
+    }
+
+    let request = format!(r#"{{"call":"step","state":{state},"op":{op}}}"#);
+    let answer = transport.call(&request).map_err(ModelError::NoAnswer)?;
+    if answer.trim_start().starts_with('{') {
+        let Rejection { why } = parse(&answer)?;
+        return Ok(Successors { states: Vec::new(), why: Some(quoted(&why, CHARS_MAX)) });
+    }
+    Ok(Successors { states: parse(&answer)?, why: None })
 }
 
 /// A program may print the members of an object in any order.

@@ -1,8 +1,10 @@
-//! Experiments on a model program after a search: is it a function, and does it check results?
+//! Experiments on a model program after a search: is it a function, does it check results, and
+//! does the history have any that depend on its state?
 
-use super::adapter::{Adapter, TextId};
+use super::adapter::{Adapter, Op, TextId};
 use super::hints::for_each_scalar;
-use super::protocol::{self, ModelError, is_same_state};
+use super::protocol::{self, ModelError, Successors, is_same_state};
+use crate::model::Part;
 use serde_json::Value;
 use std::collections::BTreeMap;
 
@@ -27,7 +29,7 @@ impl Adapter<'_> {
             let targets = self.cache().transitions[&(state, op)].clone();
             let before = Vec::from_iter(targets.iter().map(|it| self.text(*it)));
             match protocol::step(&*self.program.transport, &self.text(state), &self.text(op)) {
-                Ok(now)
+                Ok(Successors { states: now, .. })
                     if now.len() == before.len()
                         && now
                             .iter()
@@ -36,6 +38,27 @@ impl Adapter<'_> {
                 Err(error) => self.fail_at(state, op, error),
             }
         }
+    }
+
+    /// Whether the program rejects some completed operation in some state: in the initial one, in
+    /// a changed one, or after that operation itself. Otherwise any system would pass.
+    pub(super) fn has_evidence(&self, parts: &[Part<Op>]) -> bool {
+        let successor = |state: &str, op: &str| {
+            // A program that cannot even take the step has not accepted it.
+            protocol::step(&*self.program.transport, state, op).ok()?.states.pop()
+        };
+        let changed = self.changed_state.get().map(|state| self.text(*state));
+        let is_always_accepted = |op: &str| {
+            successor(self.greeting.initial.get(), op)
+                .and_then(|it| successor(it.get(), op))
+                .is_some()
+                && changed.as_ref().is_none_or(|state| successor(state, op).is_some())
+        };
+        let completed = parts.iter().flat_map(|part| &part.ops).filter(|it| !it.is_optional());
+        self.has_rejected.get().is_some()
+            || completed
+                .take_while(|_| !self.budget.stopped())
+                .any(|timed| !is_always_accepted(&self.text(timed.op.id)))
     }
 
     /// The functions of which the program accepts every changed result, with the same next states.
@@ -62,7 +85,7 @@ impl Adapter<'_> {
             let usual = self.text(targets[0]);
             is_unchecked.insert(
                 op.f,
-                next.is_ok_and(|all| all.iter().any(|it| is_same_state(it.get(), &usual))),
+                next.is_ok_and(|all| all.states.iter().any(|it| is_same_state(it.get(), &usual))),
             );
         }
         is_unchecked.into_iter().filter(|it| it.1).map(|it| it.0).collect()

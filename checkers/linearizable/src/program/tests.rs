@@ -39,7 +39,8 @@ fn check(
     order: Option<&str>,
     history: &History,
 ) -> Judgement {
-    let declared = Declarations { read_only: vec!["read".into()], order: order.map(Into::into) };
+    let (read_only, order) = (vec!["read".into()], order.map(Into::into));
+    let declared = Declarations { read_only, order, ..Declarations::default() };
     ProgramModel::new(Box::new(Step(step)), declared).check("", history, &Budget::default())
 }
 
@@ -63,7 +64,7 @@ proptest! {
             prop::option::weighted(0.8, 0..9_u32),
         ), 1..14),
     ) {
-        ops.push(("write", 1, 0, Some(1)));
+        ops.extend([("write", 1, 0, Some(1)), ("write", 9, 50, Some(1)), ("read", 9, 52, Some(1))]);
         let (history, budget) = (history(&ops), Budget::default());
         let expected = crate::check("", &history, Object::Register, &Semantics::STRICT, &budget);
         for order in [None, Some("")] {
@@ -100,6 +101,27 @@ fn a_violation_is_named_by_its_function_and_shows_states() {
 fn a_history_that_never_changes_the_state_tests_nothing() {
     let judgement = check(|state, _| json!([state]), None, &history(&[("read", 1, 0, Some(1))]));
     assert!(judgement.has_reason(Reason::TooFewOperations), "{judgement:?}");
+}
+
+#[test]
+fn a_history_whose_results_fit_every_state_tests_nothing() {
+    let writes = [("write", 1, 0, Some(1)), ("write", 2, 2, Some(1))];
+    for (length, expected) in [(None, "unknown"), (Some(1), "valid")] {
+        let history = history(&[&writes[..], &[("read", 2, 4, length)]].concat());
+        assert_eq!(check(register, None, &history).word(), expected);
+    }
+}
+
+#[test]
+fn a_counterexample_has_the_reason_that_the_program_gives() {
+    let explaining = |state: &Value, op: &Value| match register(state, op) {
+        none if none == json!([]) => json!({ "why": format!("the register holds {state}") }),
+        states => states,
+    };
+    let judgement =
+        check(explaining, None, &history(&[("write", 1, 0, Some(1)), ("read", 2, 2, Some(1))]));
+    let text = format!("{judgement:?}");
+    assert!(text.contains("the model says: the register holds 1"), "{text}");
 }
 
 /// The appends overlap, and took effect in the reverse order of their invocations.

@@ -54,11 +54,10 @@ pub struct CheckArgs {
     /// Treat each value as a [key, value] pair (Jepsen's `independent`)
     #[arg(long)]
     pub independent: bool,
-    /// Time limit for checking each input
+    /// Time limit for reading and checking each input
     #[arg(long, alias = "check-budget", default_value = "5m", value_parser = duration, value_name = "DURATION")]
     pub budget: Duration,
-    /// Memory limit for the search, excluding the events, such as 512MiB or 4GiB. Also limits the
-    /// decompressed size of a file; uncompressed files have no limit
+    /// Memory limit for reading and checking, such as 512MiB or 4GiB
     #[arg(long, default_value = "4GiB", value_parser = bytes, value_name = "SIZE")]
     pub mem: u64,
     /// Print the full counterexample: states, the longest legal order, and the operations that

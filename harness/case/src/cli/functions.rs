@@ -17,6 +17,19 @@ pub struct FunctionArgs {
     /// `argument` or `result`; may be repeated
     #[arg(long, value_name = "NAME", value_delimiter = ',')]
     pub ignore_field: Vec<String>,
+    /// Treat this field beside the value as a part of the key; may be repeated
+    #[arg(long, value_name = "NAME", value_delimiter = ',', conflicts_with = "stream")]
+    pub key_field: Vec<String>,
+    /// Treat this field beside the value as the argument of updates that have none
+    #[arg(long, value_name = "NAME", conflicts_with = "stream")]
+    pub argument_field: Option<String>,
+    /// An error that means that its operation had no effect; may be repeated
+    #[arg(long, value_name = "TEXT", conflicts_with = "stream")]
+    pub definite_error: Vec<String>,
+    /// An error that leaves open whether its operation had an effect, or `*` for all that are not
+    /// declared definite; may be repeated
+    #[arg(long, value_name = "TEXT", conflicts_with = "stream")]
+    pub indeterminate_error: Vec<String>,
     /// For a model program: a JSON pointer to the revision in a result. That order is tried first
     #[arg(long, value_name = "POINTER", value_parser = pointer)]
     pub order: Option<String>,

@@ -136,7 +136,7 @@ pub enum Action {
         #[command(flatten)]
         args: CheckArgs,
         #[command(flatten)]
-        functions: FunctionArgs,
+        functions: Box<FunctionArgs>,
     },
     /// Generate the HTML report of a stored run or a history file
     Report(ReportArgs),
@@ -342,7 +342,7 @@ fn parse_check(words: &[OsString]) -> Option<Action> {
     let parser = FunctionArgs::augment_args(CheckArgs::augment_args(clap::Command::new("check")));
     let flags = parser.try_get_matches_from(&words[1..]).ok()?;
     let args = CheckArgs::from_arg_matches(&flags).ok()?;
-    Some(Action::Check { args, functions: FunctionArgs::from_arg_matches(&flags).ok()? })
+    Some(Action::Check { args, functions: FunctionArgs::from_arg_matches(&flags).ok()?.into() })
 }
 
 fn preferred_progress() -> Result<Option<Progress>, clap::Error> {

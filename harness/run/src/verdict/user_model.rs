@@ -13,7 +13,8 @@ pub fn declarations(case: &TestCase) -> Declarations {
     let declared = case.system.configuration.and_then(|it| it.description.workload.as_ref());
     let operations = declared.iter().flat_map(|it| &it.operations);
     let read_only = operations.filter(|(_, it)| it.read_only).map(|(f, _)| f.clone()).collect();
-    Declarations { read_only, order: declared.and_then(|it| it.order.clone()) }
+    let order = declared.and_then(|it| it.order.clone());
+    Declarations { read_only, order, has_independent_keys: false }
 }
 
 /// Why the model of a case does not start, if it has one.

@@ -9,16 +9,20 @@
 
 mod foreign;
 mod frames;
+mod limits;
 pub mod memory;
 mod table;
 mod text;
 mod unpack;
+
+pub use limits::Limits;
 
 use checkers_core::history::fields::FieldPolicy;
 use checkers_core::history::import::{self, Format, ImportOptions};
 use checkers_core::history::jsonl::Reading;
 use harness_config::exit::Failure;
 use harness_config::terminal::screen;
+use limits::Limited;
 use std::fs::File;
 use std::io::{BufRead, BufReader, Read};
 use std::path::{Path, PathBuf};
@@ -92,8 +96,8 @@ pub fn load(path: &Path, read_as: ReadAs) -> Result<Loaded, Failure> {
     load_within(path, read_as, u64::MAX)
 }
 
-/// The same for a program that may have so many bytes in memory: a compressed file that makes it
-/// larger is refused.
+/// The same for a program that may have so many bytes in memory: a file that makes it larger is
+/// refused.
 pub fn load_within(path: &Path, read_as: ReadAs, memory_max: u64) -> Result<Loaded, Failure> {
     let (reader, format) = open_within(path, read_as.format, memory_max)?;
     load_opened(reader, format, path, read_as.options)
@@ -122,11 +126,7 @@ pub fn load_with_fields(
         .map_err(|error| Failure::Usage(error.to_string()))?;
     let torn = reading.torn.map(|torn| format!("{name}: {torn}"));
     let remarks = reading.remarks.iter().map(|remark| format!("{name}: {remark}"));
-    let metadata = Vec::from_iter(reading.history.assumptions.metadata.iter().cloned()).join(", ");
-    let metadata = (!metadata.is_empty()).then(|| {
-        format!("{name}: treated as metadata: {metadata}; arguments and results belong in input and output")
-    });
-    let notes = torn.into_iter().chain(remarks).chain(metadata).collect();
+    let notes = torn.into_iter().chain(remarks).collect();
     Ok(Loaded { reading, notes, format })
 }
 
@@ -144,6 +144,15 @@ pub fn open_within(
     format: Option<Format>,
     memory_max: u64,
 ) -> Result<Opened, Failure> {
+    open_limited(path, format, Limits::new(memory_max, None))
+}
+
+/// The same with a limit of time.
+pub fn open_limited(
+    path: &Path,
+    format: Option<Format>,
+    limits: Limits,
+) -> Result<Opened, Failure> {
     let name = path.display().to_string();
     let unreadable = |error| Failure::Usage(format!("{name} cannot be read: {error}"));
     let raw: Box<dyn Read + Send> = if name == STANDARD_INPUT {
@@ -152,8 +161,9 @@ pub fn open_within(
         let opened = File::open(path);
         Box::new(opened.map_err(|e| Failure::Usage(format!("{name} cannot be opened: {e}")))?)
     };
+    let raw = Limited::new(raw, limits, "size in memory");
     let reader = Box::new(BufReader::with_capacity(BUFFER_BYTES, raw));
-    let mut reader = unpack::unpacked(reader, BUFFER_BYTES, memory_max)
+    let mut reader = unpack::unpacked(reader, BUFFER_BYTES, limits)
         .and_then(|reader| text::plain(reader, BUFFER_BYTES))
         .map_err(unreadable)?;
     let beginning = reader.fill_buf().map_err(unreadable)?;

@@ -1,10 +1,7 @@
 //! Decompression: gzip and zstd, in any number of members or frames.
-//!
-//! A small file may hold more text than there is memory for. Nobody can see that before, so the
-//! program looks at its own size while it decompresses.
 
 use super::frames::Frames;
-use super::memory::{is_nearly_exhausted, resident_bytes};
+use super::limits::{Limited, Limits};
 use flate2::bufread::MultiGzDecoder;
 use std::io::{self, BufRead, BufReader, ErrorKind, Read};
 
@@ -22,58 +19,37 @@ const SKIPPABLE_MAGIC: [u8; 3] = [0x2a, 0x4d, 0x18];
 pub(super) fn unpacked(
     mut reader: Box<dyn BufRead + Send>,
     buffer_bytes: usize,
-    memory_max: u64,
+    limits: Limits,
 ) -> io::Result<Box<dyn BufRead + Send>> {
     let beginning = reader.fill_buf()?;
     let skippable = |bytes: &[u8]| bytes.first().is_some_and(|byte| byte >> 4 == 5);
     let zstd = beginning.starts_with(&ZSTD_MAGIC)
         || skippable(beginning) && beginning[1..].starts_with(&SKIPPABLE_MAGIC);
     if zstd {
-        let packed = Packed::new(Frames::new(reader), "zstd", memory_max);
+        let packed = Limited::new(Packed::new(Frames::new(reader), "zstd"), limits, SIZE);
         return Ok(Box::new(BufReader::with_capacity(buffer_bytes, packed)));
     }
     if beginning.starts_with(&GZIP_MAGIC) {
         let decoder = MultiGzDecoder::new(reader);
-        let packed = Packed::new(decoder, "gzip", memory_max);
+        let packed = Limited::new(Packed::new(decoder, "gzip"), limits, SIZE);
         return Ok(Box::new(BufReader::with_capacity(buffer_bytes, packed)));
     }
     Ok(reader)
 }
 
-/// After so many bytes of text the program looks at its size again.
-const LOOK_BYTES: usize = 16 << 20;
+const SIZE: &str = "decompressed size";
 
 /// A decoder whose errors say what is wrong with the file, and stay: a reader that asks again must
 /// not take the place of the damage for the end.
 struct Packed<R> {
     decoder: R,
     method: &'static str,
-    /// The most that the program may have in memory.
-    memory_max: u64,
-    /// Bytes of text since the last look.
-    unseen: usize,
     failed: Option<(ErrorKind, String)>,
 }
 
 impl<R> Packed<R> {
-    fn new(decoder: R, method: &'static str, memory_max: u64) -> Self {
-        Self { decoder, method, memory_max, unseen: 0, failed: None }
-    }
-
-    fn look(&mut self, length: usize) {
-        self.unseen += length;
-        if self.unseen < LOOK_BYTES {
-            return;
-        }
-        self.unseen = 0;
-        if resident_bytes().is_some_and(|bytes| bytes > self.memory_max) {
-            let problem = "its decompressed size exceeds --mem";
-            self.failed = Some((ErrorKind::OutOfMemory, problem.to_owned()));
-        } else if is_nearly_exhausted() {
-            let problem =
-                "its decompressed size exceeds the memory limit of this process (ulimit or cgroup)";
-            self.failed = Some((ErrorKind::OutOfMemory, problem.to_owned()));
-        }
+    fn new(decoder: R, method: &'static str) -> Self {
+        Self { decoder, method, failed: None }
     }
 }
 
@@ -88,13 +64,7 @@ impl<R: Read> Read for Packed<R> {
                     };
                     self.failed = Some((error.kind(), format!("its {} data {how}", self.method)));
                 }
-                Ok(length) => {
-                    self.look(length);
-                    if self.failed.is_none() {
-                        return Ok(length);
-                    }
-                }
-                interrupted => return interrupted,
+                read => return read,
             }
         }
         let (kind, problem) = self.failed.clone().unwrap_or((ErrorKind::Other, String::new()));
@@ -104,13 +74,16 @@ impl<R: Read> Read for Packed<R> {
 
 #[cfg(test)]
 mod tests {
+    use super::super::limits::LOOK_BYTES;
+    use super::super::memory::resident_bytes;
     use super::*;
     use ruzstd::encoding::CompressionLevel;
     use std::io::Write as _;
 
     fn read(bytes: Vec<u8>) -> io::Result<String> {
         let mut text = String::new();
-        unpacked(Box::new(io::Cursor::new(bytes)), 64, u64::MAX)?.read_to_string(&mut text)?;
+        unpacked(Box::new(io::Cursor::new(bytes)), 64, Limits::new(u64::MAX, None))?
+            .read_to_string(&mut text)?;
         Ok(text)
     }
 
@@ -140,7 +113,7 @@ mod tests {
         for packed in [gzip(&" ".repeat(2 * LOOK_BYTES)), zstd(&" ".repeat(2 * LOOK_BYTES))] {
             let read = |memory_max| {
                 let packed = Box::new(io::Cursor::new(packed.clone()));
-                let mut reader = unpacked(packed, 1 << 16, memory_max).unwrap();
+                let mut reader = unpacked(packed, 1 << 16, Limits::new(memory_max, None)).unwrap();
                 io::copy(&mut reader, &mut io::sink())
             };
             assert_eq!(read(u64::MAX).unwrap(), 2 * LOOK_BYTES as u64);
@@ -153,7 +126,8 @@ mod tests {
         let text = "{:process 0, :type :invoke, :f :read}\n".repeat(50);
         for packed in [gzip(&text), zstd(&text)] {
             let cut = packed[..packed.len() - 9].to_vec();
-            let mut reader = unpacked(Box::new(io::Cursor::new(cut)), 16, u64::MAX).unwrap();
+            let mut reader =
+                unpacked(Box::new(io::Cursor::new(cut)), 16, Limits::new(u64::MAX, None)).unwrap();
             let mut read = Vec::new();
             let first = reader.read_to_end(&mut read).unwrap_err().to_string();
             assert!(first.contains("truncated"), "{first}");

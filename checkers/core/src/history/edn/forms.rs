@@ -44,11 +44,14 @@ pub(in crate::history) struct Forms<R> {
     lexer: Lexer<R>,
     entries: Vec<Entry>,
     spare: String,
+    /// Whether an integer beyond 64 bits stays a number, for a reader that takes the text as it is.
+    pub(in crate::history) keeps_large_integers: bool,
 }
 
 impl<R: BufRead> Forms<R> {
     pub(in crate::history) fn new(reader: R, dialect: Dialect) -> Self {
-        Self { lexer: Lexer::new(reader, dialect), entries: Vec::new(), spare: String::new() }
+        let (entries, spare) = (Vec::new(), String::new());
+        Self { lexer: Lexer::new(reader, dialect), entries, spare, keeps_large_integers: false }
     }
 
     /// The reader, to be given other text that stands at this place of the file.
@@ -387,8 +390,18 @@ impl<R: BufRead> Forms<R> {
             out.push_str(text);
             return Ok(());
         }
+        let start = out.len();
         super::number::push(text, self.dialect(), out)
-            .ok_or_else(|| self.unexpected("expected a number"))
+            .ok_or_else(|| self.unexpected("expected a number"))?;
+        let is_integer = |text: &str| text.bytes().all(|it| it.is_ascii_digit() || it == b'-');
+        if self.keeps_large_integers
+            && let Some(digits) = out[start..].strip_prefix('"').and_then(|it| it.strip_suffix('"'))
+            && is_integer(digits)
+        {
+            out.pop();
+            out.remove(start);
+        }
+        Ok(())
     }
 
     /// The text of a keyword, a symbol, a character or a string.

@@ -95,6 +95,22 @@ impl Draft {
         Some(event.length as usize)
     }
 
+    /// The value as JSON text.
+    pub(super) fn value_as_text(&self, symbols: &Symbols) -> String {
+        match self.value.is {
+            Shape::Small(value) => symbols.datum(value).to_json().to_string(),
+            Shape::Text => self.value_text.clone(),
+        }
+    }
+
+    /// The fields that an event has no place for, with their JSON text.
+    pub(super) fn other_fields(&self) -> impl Iterator<Item = (&str, Option<&str>)> {
+        self.extra.iter().flat_map(|extra| {
+            let others = extra.others.iter().map(|(name, text)| (&**name, text.as_deref()));
+            others.chain(extra.operands.iter().map(|(name, text)| (&**name, Some(&**text))))
+        })
+    }
+
     /// The value in full.
     pub(super) fn value_json(&self, symbols: &Symbols) -> serde_json::Value {
         match self.value.is {
@@ -104,7 +120,7 @@ impl Draft {
     }
 }
 
-/// What only operations in one piece have, as JSON text. In other files it is skipped.
+/// What an event has no place for, as JSON text. Operations in one piece consist of it.
 #[derive(Debug, Default)]
 pub(super) struct Extra {
     pub(super) start: Option<String>,
@@ -113,9 +129,10 @@ pub(super) struct Extra {
     pub(super) output: Option<String>,
     pub(super) client: Option<String>,
     pub(super) operation: Option<String>,
-    /// All other fields, by name. Some say how it ended.
-    pub(super) others: Vec<(String, String)>,
-    /// `input` and `output` with their names, unless the maps are known to be whole operations.
+    /// All other fields, by name, without the text of a collection that nothing reads. Some say
+    /// how it ended.
+    pub(super) others: Vec<(String, Option<String>)>,
+    /// The first six with their names, unless the maps are known to be whole operations.
     pub(super) operands: Vec<(String, String)>,
     /// The type is none of an event: it may be what the operation does.
     pub(super) fault: Option<Box<Fault>>,

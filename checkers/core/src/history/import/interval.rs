@@ -13,11 +13,12 @@
 use super::draft::{Draft, NEVER_NS};
 use super::pieces::{Moment, Piece, UNIT, moment};
 use super::rules::Rules;
+use crate::history::assumptions::MEMBERSHIP_UPDATES;
 use crate::history::edn::{Fallible, Fault};
 use crate::history::fields::{FieldPolicy, RESULT, UncheckedField};
 use crate::history::outcome::{
-    Answer, Expects, Outcome, is_acknowledgement, is_metadata, is_outcome_field, is_presence,
-    is_time, is_zero,
+    Answer, Expects, Outcome, is_acknowledgement, is_metadata, is_outcome_field, is_owner,
+    is_presence, is_time, is_zero, reports_lost_contact,
 };
 use crate::history::quote::quote;
 use crate::history::{EventType, Process};
@@ -29,6 +30,9 @@ const VALUE: &[&str] = &["value", "val", "v", "arg", "argument", "element"];
 const FROM: &[&str] = &["from", "old", "expected", "oldvalue"];
 const TO: &[&str] = &["to", "new", "newvalue", "value"];
 
+/// The function whose `Input` holds the bounds of a range.
+const SCAN: &str = "scan";
+
 /// Functions that cannot do without a value.
 const WRITES: &[&str] = &["write", "put", "append", "enqueue", "push", "insert"];
 
@@ -37,9 +41,6 @@ const ETCD_REQUESTS: &[&str] = &["range", "txn", "leasegrant", "leaserevoke", "d
 
 /// Functions whose result is not what they were asked.
 const READS: &[&str] = &["read", "get", "dequeue", "pop", "poll", "drain"];
-
-/// So many fields are named as metadata.
-const METADATA_NAMES_MAX: usize = 8;
 
 /// The field of one of these names, in any letter case.
 fn field<'a>(json: &'a Json, names: &[&str]) -> Option<&'a Json> {
@@ -71,6 +72,14 @@ impl Asked {
             || Some(Json::from(vec![field(input, FROM)?.clone(), field(input, TO)?.clone()]));
         let value = match (input, f.as_deref()) {
             (Json::Object(_), Some("cas")) => pair().or_else(|| field(input, VALUE).cloned()),
+            (Json::Object(members), Some(SCAN)) => field(input, VALUE).cloned().or_else(|| {
+                let is_function =
+                    |name: &str| FUNCTION.iter().any(|it| it.eq_ignore_ascii_case(name));
+                let bounds = members
+                    .iter()
+                    .filter(|(name, it)| !is_function(name) && !is_metadata(name) && !it.is_null());
+                Some(Json::Object(bounds.map(|(name, it)| (name.clone(), it.clone())).collect()))
+            }),
             (Json::Object(_), _) => field(input, VALUE).cloned(),
             _ => Some(input.clone()),
         };
@@ -113,20 +122,21 @@ fn unknown_input_field(input: &Json) -> Option<&String> {
     input.as_object()?.keys().find(|name| !known().any(|known| known.eq_ignore_ascii_case(name)))
 }
 
-/// The first field of an `Input` that is not in use, and is no unused zero.
-fn unused_input_field(input: &Json, f: &str, used: &Json) -> Option<UncheckedField> {
+/// The fields of an `Input` that are not in use, and are no unused zeros.
+fn unused_input_fields(input: &Json, f: &str, used: &Json) -> Vec<UncheckedField> {
     let is_unused = |(name, value): &(&String, &Json)| {
         let is_among = |names: &[&str]| names.iter().any(|it| it.eq_ignore_ascii_case(name));
         let is_first_of = |names| field(input, names).is_some_and(|it| std::ptr::eq(it, *value));
         let is_used = is_first_of(FUNCTION)
             || is_first_of(KEY)
             || is_among(VALUE) && used == *value
+            || f == SCAN && used.get(name).is_some()
             || f == "cas" && (is_first_of(FROM) || is_first_of(TO));
         let is_unset = is_zero(value) && [VALUE, FROM, TO].into_iter().any(is_among);
         !(is_used || is_unset || value.is_null() || is_metadata(name))
     };
-    let (name, value) = input.as_object()?.iter().find(is_unused)?;
-    Some(UncheckedField::new("Input.", name, value))
+    let unused = input.as_object().into_iter().flatten().filter(is_unused);
+    unused.map(|(name, value)| UncheckedField::new("Input.", name, value)).collect()
 }
 
 /// A zero is an unused field only where it cannot be a result: it may also be a sum, or say that a
@@ -157,24 +167,26 @@ struct Recorded<'a> {
 }
 
 impl Recorded<'_> {
-    fn finish(&self, mut answer: Answer) -> Result<Outcome, UncheckedField> {
-        self.outcome_fields.iter().try_for_each(|(name, value)| answer.add_field(name, value))?;
-        Ok(answer.finish())
+    fn finish(&self, mut answer: Answer, unchecked: &mut Vec<UncheckedField>) -> Outcome {
+        let fields = self.outcome_fields.iter();
+        unchecked.extend(fields.filter_map(|(name, value)| answer.add_field(name, value).err()));
+        answer.finish()
     }
 
-    /// For a model program, which interprets `Input` and `Output` itself.
-    fn verbatim(self) -> Result<(Asked, Outcome), String> {
-        let outcome =
-            self.finish(Answer::new(Expects::Acknowledgement)).map_err(|it| it.to_string())?;
-        let Self { f, input, output, value, .. } = self;
-        let result = output.unwrap_or_else(|| value.clone());
-        let (key, f) = (field(&input, KEY).map(Json::to_string), f.or(Some("call".to_owned())));
-        let asked = Asked { f, key, value: if input.is_null() { value } else { input } };
-        Ok((asked, Outcome { value: result, is_unconfirmed: false, ..outcome }))
+    /// For a model program, which interprets `Input`, `Output` and the other fields itself.
+    fn verbatim(self) -> (Asked, Outcome) {
+        let outcome = self.finish(Answer::new(Expects::Acknowledgement), &mut Vec::new());
+        let (key, f) = (field(&self.input, KEY).map(Json::to_string), self.f);
+        let asked = Asked { f: f.or(Some("call".to_owned())), key, value: Json::Null };
+        (asked, Outcome { is_unconfirmed: false, ..outcome })
     }
 
     /// For the built-in models, by the usual names of fields.
-    fn interpret(mut self, policy: &FieldPolicy) -> Result<(Asked, Outcome), String> {
+    fn interpret(
+        mut self,
+        policy: &FieldPolicy,
+        unchecked: &mut Vec<UncheckedField>,
+    ) -> Result<(Asked, Outcome), String> {
         let name = self.f.as_deref().unwrap_or("txn");
         let mut output =
             self.output.clone().filter(|_| !policy.ignores(name, "Output")).unwrap_or_default();
@@ -196,7 +208,9 @@ impl Recorded<'_> {
             Some(f) if READS.contains(&f) => Expects::Reading,
             Some("cas") => Expects::Swap,
             Some(f) if WRITES.contains(&f) || f == "delete" => Expects::Acknowledgement,
-            None | Some("txn" | "contains" | "count" | "propose" | "learn") => Expects::Result,
+            None | Some("txn" | SCAN | "contains" | "count" | "propose" | "learn") => {
+                Expects::Result
+            }
             Some(_) if output.is_boolean() || !argument.is_null() => Expects::Acknowledgement,
             Some(_) => Expects::Result,
         };
@@ -209,15 +223,15 @@ impl Recorded<'_> {
                 fields
                     .retain(|name, value| !(name.eq_ignore_ascii_case("key") && is_own_key(value)));
             }
-            answer.add_output(&output).map_err(|it| it.to_string())?;
+            unchecked.extend(answer.add_output(&output));
         }
         if expects == Expects::Reading {
             answer.default_to(if reads { &self.value } else { argument });
         }
-        let mut outcome = self.finish(answer).map_err(|it| it.to_string())?;
+        let mut outcome = self.finish(answer, unchecked);
         let result = &outcome.value;
         let has_result = match f {
-            _ if expects == Expects::Reading => true,
+            _ if expects == Expects::Reading || f == Some(SCAN) => true,
             _ if argument.is_null() => expects == Expects::Result,
             None | Some("txn") => result.is_array(),
             Some(_) => expects == Expects::Result && !result.is_null(),
@@ -228,16 +242,11 @@ impl Recorded<'_> {
             || is_acknowledgement(result)
             || result == argument && !policy.distrusts_echoes
             || policy.ignores(name, RESULT);
-        let unchecked = unused_input_field(
-            &self.input,
-            f.unwrap_or_default(),
-            if reads { result } else { argument },
-        )
-        .or_else(|| {
-            (!is_accounted_for)
-                .then(|| UncheckedField::new("", &format!("{name}.{RESULT}"), result))
-        })
-        .or_else(|| {
+        let used = if reads { result } else { argument };
+        unchecked.extend(unused_input_fields(&self.input, f.unwrap_or_default(), used));
+        let of_result = (!is_accounted_for)
+            .then(|| UncheckedField::new("", &format!("{name}.{RESULT}"), result));
+        unchecked.extend(of_result.or_else(|| {
             let is_echo = output == *argument && !policy.distrusts_echoes;
             let has_returned = outcome.kind == EventType::Ok || outcome.is_unconfirmed;
             let is_dropped = expects == Expects::Acknowledgement
@@ -245,13 +254,15 @@ impl Recorded<'_> {
                 && !is_echo
                 && !policy.ignores(name, RESULT);
             is_dropped.then(|| meaningful_zero(f?, &output))?
-        });
-        unchecked.map_or(Ok(()), |it| Err(it.to_string()))?;
+        }));
+        let may_report_change = policy.is_accounted_later
+            && output == true
+            && f.is_some_and(|f| MEMBERSHIP_UPDATES.contains(&f));
         if reads && (self.input.is_object() || asked.value == self.value) {
             asked.value = Json::Null;
         }
         if !has_result {
-            outcome.value = asked.value.clone();
+            outcome.value = if may_report_change { output } else { asked.value.clone() };
         }
         Ok((asked, outcome))
     }
@@ -306,31 +317,59 @@ pub(super) fn piece_of_interval(draft: &mut Draft, rules: &mut Rules) -> Fallibl
         rules.assumptions.time_in_input =
             time.map(|(name, it)| UncheckedField::new("Input.", name, it));
     }
-    let mut outcome_fields = Vec::new();
+    let (mut outcome_fields, mut other_fields) = (Vec::new(), Vec::new());
     for (name, text) in &extra.others {
-        if rules.fields.ignores(named.as_deref().unwrap_or_default(), name) || is_metadata(name) {
+        if rules.fields.ignores(named.as_deref().unwrap_or_default(), name) {
             continue;
         }
         if is_outcome_field(name) {
-            outcome_fields.push((&**name, parsed(Some(text))));
-        } else if rules.assumptions.metadata.len() < METADATA_NAMES_MAX {
-            rules.assumptions.metadata.insert(quote(name));
+            outcome_fields.push((&**name, parsed(text.as_ref())));
+        }
+        if is_verbatim || !is_outcome_field(name) {
+            other_fields.push((name.clone(), text.clone()));
         }
     }
+    let owners =
+        input.as_object().into_iter().flatten().filter(|it| !is_verbatim && is_owner(it.0));
+    other_fields.extend(owners.map(|(name, it)| (name.clone(), Some(it.to_string()))));
     // An error that is no text was stored as its JSON text.
     let as_json = |text: &str| serde_json::from_str(text).unwrap_or_else(|_| Json::from(text));
     outcome_fields.extend(draft.error.map(|error| ("error", as_json(rules.symbols.text(error)))));
     let (output, value) =
         (extra.output.as_ref().map(|it| parsed(Some(it))), draft.value_json(&rules.symbols));
     let recorded = Recorded { f: named, input, output, value, outcome_fields };
-    let (Asked { f, key, value: argument }, outcome) =
-        if is_verbatim { recorded.verbatim() } else { recorded.interpret(&rules.fields) }
-            .map_err(wrong)?;
-    let (f, result) = (f.as_deref(), outcome.value);
+    let mut unchecked = Vec::new();
+    let (Asked { f, key, value: argument }, outcome) = match is_verbatim {
+        true => recorded.verbatim(),
+        false => recorded.interpret(&rules.fields, &mut unchecked).map_err(wrong)?,
+    };
+    for field in unchecked {
+        if !rules.fields.is_accounted_later {
+            return Err(wrong(field.to_string()));
+        }
+        rules.assumptions.note_unchecked(place.line, field);
+    }
+    // The recorded texts keep the digits of large numbers.
+    let [argument, result] = match is_verbatim {
+        true => [&extra.input, &extra.output]
+            .map(|text| text.clone().unwrap_or_else(|| draft.value_as_text(&rules.symbols))),
+        false => [argument.to_string(), outcome.value.to_string()],
+    };
+    let f = f.as_deref();
     let kind = draft.kind.map_or(outcome.kind, |kind| kind.is);
     if f.is_some_and(|f| f != "cas" && !READS.contains(&f)) {
         rules.assumptions.has_acknowledged_write |= kind == EventType::Ok;
         rules.assumptions.has_unconfirmed_write |= outcome.is_unconfirmed && draft.kind.is_none();
+    }
+    let error =
+        outcome.error.map(|error| (reports_lost_contact(&error), rules.symbols.intern(&error)));
+    let may_be_rejected =
+        draft.kind.is_none() && f.is_none_or(|f| !READS.contains(&f) && f != SCAN);
+    if let Some((false, error)) =
+        error.filter(|_| may_be_rejected && rules.fields.is_accounted_later)
+        && rules.assumptions.ambiguous_errors.last() != Some(&error)
+    {
+        rules.assumptions.ambiguous_errors.push(error);
     }
     // A read that is recorded as failed keeps the error that says its key is absent.
     let stated_error = draft.error.filter(|_| kind == EventType::Fail && outcome.nil.is_some());
@@ -341,11 +380,12 @@ pub(super) fn piece_of_interval(draft: &mut Draft, rules: &mut Rules) -> Fallibl
         f: f.map(|f| rules.symbols.intern(f)),
         key: draft.key.or_else(|| key.map(|key| rules.symbols.intern(&key))),
         node: draft.node,
-        error: outcome.error.map(|error| rules.symbols.intern(&error)).or(stated_error),
+        error: error.map(|(_, error)| error).or(stated_error),
         nil: draft.nil.or(outcome.nil),
         is_final: draft.is_final,
-        argument: argument.to_string().into(),
-        result: result.to_string().into(),
+        argument: argument.into(),
+        result: result.into(),
+        other_fields: other_fields.into(),
         start: Some(start),
         end,
     })
@@ -375,7 +415,7 @@ pub(super) fn piece_of_completion(draft: &Draft, rules: &mut Rules) -> Fallible<
     let Some(kind) = draft.kind else {
         return Err(Fault::wrong(draft.place, "expected an event with a type, found none"));
     };
-    let value: Box<str> = draft.value_json(&rules.symbols).to_string().into();
+    let value: Box<str> = draft.value_as_text(&rules.symbols).into();
     Ok(Piece {
         place: draft.place,
         kind: kind.is,
@@ -386,6 +426,10 @@ pub(super) fn piece_of_completion(draft: &Draft, rules: &mut Rules) -> Fallible<
         error: draft.error,
         argument: value.clone(),
         result: value,
+        other_fields: draft
+            .other_fields()
+            .map(|(name, it)| (name.to_owned(), it.map(str::to_owned)))
+            .collect(),
         nil: draft.nil,
         // Its invocation is made up and early, so a mark would make other reads final too.
         is_final: false,

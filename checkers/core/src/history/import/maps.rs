@@ -6,18 +6,20 @@
 //!   [{"type":"invoke","f":"txn","value":[["w","x",2]],"process":0,"index":1}, ...]
 //! ```
 //!
-//! Fields that no rule needs are skipped, and so is a field that is nil. An `error` that is no word
-//! is kept as its JSON text. The first event of a client says whether the maps are events or, as in
-//! `pieces.rs`, whole operations.
+//! Fields that no rule needs are noted, and a field that is nil is skipped. An `error` that is no
+//! word is kept as its JSON text. The first event of a client says whether the maps are events,
+//! whole operations as in `pieces.rs`, or Porcupine's calls and returns.
 
+use super::calls::Calls;
 use super::draft::{At, Draft, Extra};
 use super::interval::{piece_of_completion, piece_of_interval};
 use super::line_numbers::LineNumbers;
 use super::names::Names;
 use super::pieces::Pieces;
 use super::rules::Rules;
-use crate::history::assumptions::{INPUT_NAMES, OUTPUT_NAMES};
+use crate::history::assumptions::{INPUT_NAMES, OUTPUT_NAMES, is_operand};
 use crate::history::edn::{Bracket, Dialect, Fallible, Fault, Forms, Place, Token};
+use crate::history::fields::FieldPolicy;
 use crate::history::jsonl::ahead::Ahead;
 use crate::history::jsonl::fast::{self, Values};
 use crate::history::jsonl::order::Order;
@@ -201,7 +203,7 @@ impl<R: BufRead> MapEvents<R> {
         if draft.process.is_some_and(|it| it.is == Process::NEMESIS) {
             return;
         }
-        for (name, text) in &extra.operands {
+        for (name, text) in extra.operands.iter().filter(|it| is_operand(it.0.as_bytes())) {
             let (f, value) = (
                 draft.f.map_or("txn", |f| rules.symbols.text(f)),
                 draft.value_json(&rules.symbols),
@@ -233,6 +235,11 @@ impl<R: BufRead> MapEvents<R> {
         {
             self.lists.push(name);
         }
+    }
+
+    pub(super) fn set_field_policy(&mut self, policy: &FieldPolicy) {
+        self.rules.fields.clone_from(policy);
+        self.forms.keeps_large_integers = policy.is_verbatim;
     }
 
     /// What the last event means by nil, if that is its value.
@@ -273,6 +280,19 @@ impl<R: BufRead> MapEvents<R> {
                     break;
                 }
             }
+            self.pieces.order_by_time(&mut self.rules)?;
+            return self.next_event();
+        }
+        if kind.is_none() && Calls::has_layout(draft) {
+            self.maps = Maps::Pieces;
+            let mut calls = Calls::default();
+            loop {
+                calls.add(&mut self.draft, &mut self.pieces, &mut self.rules)?;
+                if !self.next_map()? {
+                    break;
+                }
+            }
+            calls.finish(&mut self.pieces, &mut self.rules)?;
             self.pieces.order_by_time(&mut self.rules)?;
             return self.next_event();
         }
@@ -375,8 +395,8 @@ impl<R: BufRead> MapEvents<R> {
                 }
             }
             let other = self.other_field(field, token);
-            let operand = (matches!(field, Field::Input | Field::Output)
-                && self.maps != Maps::Pieces)
+            let is_of_operations = field != Field::Other && field as u16 >= Field::Start as u16;
+            let operand = (is_of_operations && self.maps != Maps::Pieces)
                 .then(|| self.forms.name(token).map(str::to_owned))
                 .transpose()?;
             let may_wrap = self.maps == Maps::Unknown && field != Field::Value;
@@ -387,12 +407,7 @@ impl<R: BufRead> MapEvents<R> {
                 self.note_list(name, token);
             }
             if let Some(name) = other {
-                let mut text = String::new();
-                if is_outcome_field(&name) {
-                    self.forms.json(token, &mut text)?;
-                } else {
-                    self.forms.skip(token)?;
-                }
+                let text = self.text_of_other_field(&name, token)?;
                 self.draft.extra.get_or_insert_default().others.push((name, text));
             } else if field == Field::Other {
                 self.forms.skip(token)?;
@@ -406,10 +421,22 @@ impl<R: BufRead> MapEvents<R> {
         }
     }
 
-    /// The name of this key, if it may be a further field of an operation with a start and an end.
+    /// Nothing for what no model reads, since a collection may be a stack trace in any syntax.
+    fn text_of_other_field(&mut self, name: &str, token: Token) -> Fallible<Option<String>> {
+        let mut text = String::new();
+        if self.rules.fields.is_verbatim || self.maps != Maps::Events && is_outcome_field(name) {
+            return self.forms.json(token, &mut text).map(|()| Some(text));
+        }
+        if matches!(token, Token::Number | Token::Keyword | Token::Symbol | Token::Str { .. }) {
+            return Ok(self.forms.json(token, &mut text).ok().map(|()| text));
+        }
+        self.forms.skip(token).map(|()| None)
+    }
+
+    /// The name of this key, if no rule needs its field.
     fn other_field(&self, field: Field, key: Token) -> Option<String> {
         let is_name = matches!(key, Token::Keyword | Token::Str { .. });
-        if field != Field::Other || self.maps == Maps::Events || !is_name {
+        if field != Field::Other || !is_name {
             return None;
         }
         let name = std::str::from_utf8(self.forms.plain_name(key)?).ok()?;
@@ -520,9 +547,6 @@ impl<R: BufRead> MapEvents<R> {
             | Field::Output
             | Field::Client
             | Field::Operation => {
-                if *maps == Maps::Events && !matches!(field, Field::Input | Field::Output) {
-                    return forms.skip(token);
-                }
                 let mut text = String::new();
                 forms.json(token, &mut text)?;
                 if let Some(slot) = slot(draft.extra.get_or_insert_default(), field) {

@@ -16,6 +16,7 @@
 //! The rules are those of our own lines. What the files of others leave out is understood in one
 //! way only, and said in a [`Remark`].
 
+mod calls;
 mod detect;
 mod draft;
 mod interval;
@@ -31,6 +32,8 @@ mod rules;
 mod tests;
 
 pub use super::outcome::{is_acknowledgement, is_metadata};
+#[doc(hidden)]
+pub use super::outcome::{is_owner, reports_absence};
 pub use super::remark::Remark;
 pub use detect::detect;
 
@@ -123,6 +126,7 @@ fn read_all(mut events: Events<impl BufRead>, format: Format) -> Result<Reading,
         Source::Maps(_) | Source::Log(_) => events.rules().and_then(Rules::final_from),
     };
     history.assumptions = events.assumptions();
+    history.clients = events.rules().map(|rules| rules.clients.clone()).unwrap_or_default();
     history.take_noted(events.processes());
     history.symbols = events.into_symbols();
     Ok(Reading { history, torn, remarks, lines: lines.listed })
@@ -167,8 +171,10 @@ impl<R: BufRead> Events<R> {
     #[doc(hidden)]
     #[must_use]
     pub fn with_fields(mut self, fields: &FieldPolicy) -> Self {
-        if let Source::Maps(events) = &mut self.source {
-            events.rules.fields.clone_from(fields);
+        match &mut self.source {
+            Source::Jsonl(events) => events.set_field_policy(fields),
+            Source::Maps(events) => events.set_field_policy(fields),
+            Source::Log(_) => {}
         }
         self
     }

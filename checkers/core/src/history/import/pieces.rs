@@ -11,11 +11,12 @@
 //! clients do so at the same time, no order of events says just that, and one of the two orders is
 //! given up: the later operation gets a process of its own. So does one that begins before the
 //! client's last one ended. A client that lost track of an operation goes on as another process.
+//! The history remembers the client of each such process.
 //!
 //! An operation of which only the completion is known began at some time since the completion
 //! before it of its process: nothing else is claimed of it.
 
-use super::draft::{At, Draft, NEVER_NS};
+use super::draft::{At, Draft, Extra, NEVER_NS};
 use super::rules::Rules;
 use crate::history::edn::{Fallible, Fault, Place};
 use crate::history::{Event, EventType, NilAnswer, Process, Shape, Symbol};
@@ -43,6 +44,8 @@ pub(super) struct Piece {
     pub(super) argument: Box<str>,
     /// What came back, as JSON text.
     pub(super) result: Box<str>,
+    /// As in [`Extra::others`].
+    pub(super) other_fields: Box<[(String, Option<String>)]>,
     /// What a nil result means, if the file says so.
     pub(super) nil: Option<NilAnswer>,
     /// Whether it is marked as a final read.
@@ -86,7 +89,7 @@ impl Pieces {
         let Some(Half { piece, process, completes, time_ns }) = self.halves.pop_front() else {
             return Ok(None);
         };
-        let piece = &self.pieces[piece];
+        let piece = &mut self.pieces[piece];
         let place = piece.place;
         draft.begin(place);
         let text = if completes { &piece.result } else { &piece.argument };
@@ -100,6 +103,13 @@ impl Pieces {
         (draft.f, draft.key, draft.node) = (piece.f, piece.key, piece.node);
         draft.error = piece.error.filter(|_| completes);
         (draft.nil, draft.is_final) = (piece.nil, piece.is_final);
+        if !piece.other_fields.is_empty() {
+            let others = std::mem::take(&mut piece.other_fields).into();
+            draft.extra = Some(Box::new(Extra { others, ..Extra::default() }));
+        }
+        if let Some(client) = piece.process.filter(|client| *client != process) {
+            rules.clients.insert(process, client);
+        }
         rules.admit(draft).map(Some)
     }
 

@@ -14,9 +14,9 @@ const MAPS: &str = r#"{:process 0, :type :invoke, :f :get, :key "7", :value nil}
 {:type :info, :f :start, :value :majority, :process :nemesis, :time 10, :index 3}
 {:type :invoke, :f :cas, :value [12 -3], :process 2, :time 9, :index 4}
 {:process 1 :type :info :f "put" :key 8 :node "n1" :error :timed-out :value -5}
-{:type :fail, :f :cas, :value [1 2147483648], :process 2, :error nil, :tries [1 :a]}
+{:type :fail, :f :cas, :value [1 2147483648], :process 2, :error nil}
 {:process 2, :type :invoke, :f :txn, :value [[:append 7 1] [:r :a/b nil]]}
-{:process 2, :type :ok, :f :txn, :value [[], true false ["" 0]], :client 4}
+{:process 2, :type :ok, :f :txn, :value [[], true false ["" 0]]}
 "#;
 
 const LOG: &str = "0\t:invoke\t:read\tnil
@@ -30,7 +30,8 @@ const LOG: &str = "0\t:invoke\t:read\tnil
 /// What is inserted, separated by `|`.
 const FRAGMENTS: &str = " |,|\t|\n|\r\n|;|#_|#a |\"|\\|:|[|]|{|}|(|0|-|+|N|.5|/2|e|nil|null|é|\
     99999999999999999999| :Value 1| :KEY 1| :value 1| :result 2| :final? true| :node :n2| \
-    :independent? true| :nil-means :found| :error :e| :key :k| :time -1| :index 1| :start 1| :a";
+    :independent? true| :nil-means :found| :error :e| :key :k| :time -1| :index 1| :start 1| :a| \
+    :tries [1 :a]| :client 4";
 
 fn damaged(text: &'static str) -> impl Strategy<Value = Vec<u8>> {
     let insertion = prop_oneof![

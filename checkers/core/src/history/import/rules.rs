@@ -59,6 +59,8 @@ pub(super) struct Rules {
     pub(super) overlapping: usize,
     /// Operations of which only the completion is known.
     pub(super) without_invocation: usize,
+    /// The recorded client of each process that was made to pair its events.
+    pub(super) clients: FxHashMap<Process, Process>,
     /// The processes of the dequeues that drains logged, by the process of the drain.
     drains: FxHashMap<Process, Process>,
 }
@@ -85,6 +87,7 @@ impl Rules {
             never_returned: 0,
             overlapping: 0,
             without_invocation: 0,
+            clients: FxHashMap::default(),
             drains: FxHashMap::default(),
         }
     }
@@ -156,6 +159,12 @@ impl Rules {
                 .map_err(|misfit| self.misfit(misfit, &event, place))?;
         } else if !self.drains.is_empty() && kind == EventType::Ok {
             self.end_of_drain(&mut event);
+        }
+        if process != Process::NEMESIS {
+            let Self { assumptions, fields, symbols, count, .. } = self;
+            for field in draft.other_fields() {
+                assumptions.note_other_field((*count, &event), field, fields, symbols);
+            }
         }
         self.time_ns = event.time_ns;
         if draft.is_final && self.final_from.is_none() {

@@ -16,7 +16,6 @@ pub(in crate::history) mod edn;
 
 use super::order::{Field, Order};
 use super::scan::{self, Word};
-use crate::history::assumptions::is_operand;
 use crate::history::{EventType, NOTHING, Process, Shape, Symbol, Symbols, Value};
 
 /// Deeper values go the long way, which has its own bound.
@@ -172,11 +171,11 @@ fn fields<'a>(bytes: &'a [u8], values: Values, order: &mut Order) -> Option<Fiel
     let (mut last, mut seen) = (Field::End, 0);
     loop {
         let field = cursor.field(order, last, Cursor::next_field)?;
-        // A field that comes again is for the strict reader; those that mean nothing may.
+        // A field that comes again is for the strict reader, and so is any that a row lacks.
         if seen & field.bit() != 0 {
             return None;
         }
-        seen |= field.bit() & !Field::Other.bit();
+        seen |= field.bit();
         last = field;
         let start = cursor.at as u32;
         match field {
@@ -209,19 +208,13 @@ fn fields<'a>(bytes: &'a [u8], values: Values, order: &mut Order) -> Option<Fiel
             Field::Error => {
                 error = if cursor.has(b"null") { None } else { Some(cursor.string()?) };
             }
-            Field::Other => cursor.aside(Cursor::other)?,
+            Field::Other => return None,
             Field::End => break,
         }
     }
     // The places above are right if this one is.
     plain.length = u32::try_from(cursor.at).ok()?;
     Some(Fields { f, key, node, error, plain })
-}
-
-/// Only the strict readers look at the marks of final reads, nil answers and keys, and at misplaced
-/// arguments and results.
-fn needs_strict_reader(field: &[u8]) -> bool {
-    matches!(field, b"final?" | b"nil-means" | b"independent?") || is_operand(field)
 }
 
 #[derive(Clone, Copy)]
@@ -297,8 +290,8 @@ impl<'a> Cursor<'a> {
         Some(field)
     }
 
-    /// Goes from behind a value to the next one, or over the end of the event. What means nothing
-    /// here is entered at its name.
+    /// Goes from behind a value to the next one, or over the end of the event. Any other field
+    /// is entered at its name.
     fn next_field(&mut self, first: bool) -> Option<Field> {
         if first {
             self.skip(b"{")?;
@@ -316,21 +309,6 @@ impl<'a> Cursor<'a> {
         self.skip(b":")?;
         self.spaces();
         Some(*field)
-    }
-
-    /// Goes over a field that means nothing here.
-    fn other(&mut self) -> Option<()> {
-        let start = self.at;
-        if needs_strict_reader(self.inside()?) {
-            return None;
-        }
-        self.skip(b":")?;
-        self.spaces();
-        let canonical = std::mem::replace(&mut self.canonical, false);
-        self.json(DEPTH_MAX)?;
-        self.canonical = canonical;
-        // Nobody looks at it any more.
-        std::str::from_utf8(&self.bytes[start..self.at]).ok().map(drop)
     }
 
     /// As JSON has them: no sign, no leading zero.

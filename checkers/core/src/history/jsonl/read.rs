@@ -17,6 +17,7 @@ use super::fast::{self, Plain, Values};
 use super::known::Known;
 use super::order::Order;
 use crate::history::assumptions::{Assumptions, is_operand};
+use crate::history::fields::FieldPolicy;
 use crate::history::import::Remark;
 use crate::history::nil::{self, NilAnswer};
 use crate::history::paired;
@@ -29,7 +30,7 @@ use std::collections::BTreeMap;
 use std::io::{self, BufRead};
 
 /// A history that was read.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct Reading {
     /// The events up to the torn end.
     pub history: History,
@@ -228,6 +229,10 @@ impl<R: BufRead> Events<R> {
         &self.parser.assumptions
     }
 
+    pub(in crate::history) fn set_field_policy(&mut self, policy: &FieldPolicy) {
+        self.parser.fields.clone_from(policy);
+    }
+
     /// The rules that the events follow.
     pub(in crate::history) fn processes(&mut self) -> &mut paired::Reader {
         &mut self.parser.processes
@@ -396,6 +401,21 @@ struct Fields<'a> {
     nil_means: Option<&'a RawValue>,
 }
 
+/// The names of [`Fields`].
+const FIELD_NAMES: [&str; 11] = [
+    "index",
+    "time",
+    "process",
+    "type",
+    "f",
+    "key",
+    "value",
+    "node",
+    "error",
+    "final?",
+    "nil-means",
+];
+
 /// A field that is there, also if it is null.
 fn even_null<'de, D: serde::Deserializer<'de>>(
     deserializer: D,
@@ -477,6 +497,7 @@ struct Parser {
     text: String,
     text_column: usize,
     assumptions: Assumptions,
+    fields: FieldPolicy,
 }
 
 impl Parser {
@@ -494,6 +515,10 @@ impl Parser {
                 let (f, value) =
                     (self.symbols.text(event.f), fields.value.map(json).unwrap_or_default());
                 self.assumptions.note_beside_value(event.kind, f, &value, name, json(raw));
+            }
+            for (name, raw) in all.iter().filter(|it| !FIELD_NAMES.contains(&&**it.0)) {
+                let (at, field) = ((self.count - 1, &event), (&**name, Some(raw.get())));
+                self.assumptions.note_other_field(at, field, &self.fields, &mut self.symbols);
             }
         }
         Ok(event)

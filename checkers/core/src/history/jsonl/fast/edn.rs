@@ -8,7 +8,7 @@
 //! Values are integers, keywords, plain strings, `nil`, booleans, and vectors of these. Everything
 //! else, and every mistake, is left to the strict reader.
 
-use super::{Cursor, DEPTH_MAX, Field, NOTHING_YET, Names, Order, Plain, needs_strict_reader};
+use super::{Cursor, DEPTH_MAX, Field, NOTHING_YET, Names, Order, Plain};
 use crate::history::jsonl::LINE_BYTES_MAX;
 use crate::history::{EventType, NOTHING, Process, Shape, Value};
 
@@ -70,7 +70,7 @@ fn event(
         if seen & field.bit() != 0 {
             return None;
         }
-        seen |= field.bit() & !Field::Other.bit();
+        seen |= field.bit();
         last = field;
         let start = cursor.at as u32;
         match field {
@@ -88,7 +88,7 @@ fn event(
             Field::Node if error.is_none() => node = Some(cursor.edn_name()?),
             Field::F | Field::Key | Field::Node => return None,
             Field::Error => error = Some(cursor.edn_name()?),
-            Field::Other => cursor.aside(|cursor| cursor.skip_edn_field(json))?,
+            Field::Other => return None,
             Field::End => break,
         }
     }
@@ -178,20 +178,9 @@ impl<'a> Cursor<'a> {
             b"value" => Field::Value,
             b"node" => Field::Node,
             b"error" => Field::Error,
-            // The strict reader takes `:Value` for `:value`.
-            name if name.iter().any(u8::is_ascii_uppercase) || needs_strict_reader(name) => {
-                return None;
-            }
             _ => Field::Other,
         };
         self.blanks().map(|()| field)
-    }
-
-    fn skip_edn_field(&mut self, json: &mut Vec<u8>) -> Option<()> {
-        let length = json.len();
-        self.translate(DEPTH_MAX, json)?;
-        json.truncate(length);
-        Some(())
     }
 
     #[inline(always)]

@@ -1,0 +1,237 @@
+//! What `tribunal check` makes of keys, clients, errors and fields that other people record.
+
+#![allow(clippy::unwrap_used, reason = "helpers of tests may panic as tests do")]
+
+use crate::support::machine::require_python;
+use crate::support::{tribunal, words};
+use crate::unchecked_fields::{check, events};
+use serde_json::{Value, json};
+
+/// The serial operations of one client, each with its input and its output. One without an output
+/// never returns.
+fn serial(operations: &Value) -> Value {
+    Value::from_iter((0..).zip(operations.as_array().unwrap()).map(|(at, op)| {
+        let end = op.get(1).map(|_| 2 * at + 1);
+        json!({ "ClientId": 0, "Input": op[0], "Output": op[1], "Call": 2 * at, "Return": end })
+    }))
+}
+
+fn python_model(step: &str, options: &str) -> String {
+    format!(
+        "--model=python3 -c \"import tribunal_model\ndef step(state, op):\n{step}\ntribunal_model.serve(step{options})\""
+    )
+}
+
+/// The history is refused, and the commands in the message give these exit codes in turn.
+#[track_caller]
+fn assert_is_settled_by_its_commands(history: &Value, flags: &str, expected: &[i32]) {
+    let directory = tempfile::tempdir().unwrap();
+    std::fs::write(directory.path().join("history.json"), history.to_string()).unwrap();
+    let (code, text) = tribunal(directory.path(), &words(&format!("check history.json {flags}")));
+    assert_eq!(code, 64, "{text}");
+    let commands = text.lines().filter_map(|line| line.strip_prefix("    tribunal "));
+    let codes = commands.map(|command| {
+        let words = shlex::split(command).unwrap();
+        tribunal(directory.path(), &Vec::from_iter(words.iter().map(String::as_str))).0
+    });
+    assert_eq!(Vec::from_iter(codes), expected, "{text}");
+}
+
+#[test]
+fn an_error_is_asked_about_only_if_its_meaning_decides_the_verdict() {
+    let history = |error: &str, found: u8| {
+        serial(&json!([
+            [{ "Op": "put", "Value": 1 }, null],
+            [{ "Op": "put", "Value": 2 }, { "Err": error }],
+            [{ "Op": "get" }, found],
+        ]))
+    };
+    assert_is_settled_by_its_commands(&history("wrong version", 2), "--model kv", &[1, 0]);
+    for (error, found, expected) in
+        [("wrong version", 1, 0), ("wrong version", 3, 1), ("i/o timeout", 2, 0)]
+    {
+        assert_eq!(check(&history(error, found), &["--model=kv"]).0, expected, "{error} {found}");
+    }
+    let missed = json!([
+        [{ "Op": "put", "Value": 1 }, null],
+        [{ "Op": "delete" }, { "Err": "not found" }],
+        [{ "Op": "get" }, 1],
+    ]);
+    assert_is_settled_by_its_commands(&serial(&missed), "--model kv", &[1, 0]);
+}
+
+#[test]
+fn true_may_say_that_an_update_has_changed_something() {
+    let once = "add 5 true; remove 5 true; contains 5 false";
+    assert_eq!(check(&events(once), &["--model=set"]).0, 0);
+    let twice = once.replace("remove", "remove 5 true; remove");
+    assert_is_settled_by_its_commands(&events(&twice), "--model set", &[0]);
+}
+
+#[test]
+fn a_field_beside_the_value_is_asked_about_only_if_it_explains_a_violation() {
+    let with_field = |script, name: &str, values: [Value; 3]| {
+        let mut history = events(script);
+        for (event, position) in history.as_array_mut().unwrap().iter_mut().zip(0..) {
+            event[name] = values[position / 2].clone();
+        }
+        history
+    };
+    let stale = "write 1 1; write 2 2; read null 1";
+    let tables = with_field(stale, "table", [7, 8, 7].map(Value::from));
+    assert_is_settled_by_its_commands(&tables, "--model register", &[0, 1]);
+    let denied = with_field(stale, "applied", [true, false, true].map(Value::from));
+    assert_eq!(check(&denied, &["--model=register"]).0, 64);
+    let (code, text) =
+        check(&with_field(stale, "trace", [1, 2, 3].map(Value::from)), &["--model=register"]);
+    assert!(code == 1 && text.contains("metadata: trace"), "{text}");
+    let amounts = [json!(4), json!(3), Value::Null];
+    let counted =
+        with_field("increment null null; increment null null; read null 7", "by", amounts);
+    assert_is_settled_by_its_commands(&counted, "--model counter", &[0, 1]);
+}
+
+#[test]
+fn a_client_in_the_input_may_be_the_owner() {
+    let acquire = |owner| json!([{ "Op": "acquire", "Client": owner }, null]);
+    let history = serial(&json!([acquire("x"), acquire("y")]));
+    assert_is_settled_by_its_commands(&history, "--model reentrant-mutex", &[1, 0]);
+}
+
+#[test]
+fn one_refusal_names_all_unchecked_fields() {
+    let history = serial(&json!([
+        [{ "Op": "put", "Value": 1, "Span": 4, "Attempt": 1 }, { "Term": 2 }],
+        [{ "Op": "get", "Replica": 3 }, { "Value": 1, "Lease": 9 }],
+    ]));
+    assert_is_settled_by_its_commands(&history, "--model kv", &[0]);
+    let members = r#"write 1 {"rows":1,"lsn":8}; read {"hint":2} 1"#;
+    assert_is_settled_by_its_commands(&events(members), "--model register", &[0]);
+}
+
+#[test]
+fn a_client_keeps_its_session_and_its_lock_after_a_timeout() {
+    let write = |value| json!({ "Op": "write", "Value": value });
+    // The write that timed out may take effect at any later time.
+    for (found, expected) in [(1, 1), (3, 0), (4, 0)] {
+        let operations = json!([[write(1), null], [write(2), null], [write(3)], [write(4), null], [write(5)], [{ "Op": "read" }, found]]);
+        let (code, text) = check(&serial(&operations), &words("--model register -c sequential"));
+        assert_eq!(code, expected, "{found}: {text}");
+    }
+    let released =
+        json!([[{ "Op": "acquire" }], [{ "Op": "release" }, null], [{ "Op": "acquire" }, null]]);
+    assert_eq!(check(&serial(&released), &["--model=reentrant-mutex"]).0, 0);
+}
+
+#[test]
+fn a_program_gets_other_fields_large_numbers_absent_reads_and_independent_keys() {
+    if !require_python() {
+        return;
+    }
+    let rising = |part| {
+        python_model(
+            &format!("    if state is None or {part} > state: yield {part}"),
+            ", with_fields=True",
+        )
+    };
+    for (last, expected) in [(1, 1), (3, 0)] {
+        let mut history = events("next null 0; next null 0");
+        (history[1]["position"], history[3]["position"]) = (2.into(), last.into());
+        assert_eq!(check(&history, &[&rising("op.fields['position']")]).0, expected);
+
+        let directory = tempfile::tempdir().unwrap();
+        let line = |at, id| {
+            format!("{{\"f\":\"next\",\"output\":1{id:030},\"start\":{at},\"end\":{at}}}\n")
+        };
+        std::fs::write(directory.path().join("ids.json"), line(0, 2) + &line(1, last)).unwrap();
+        let (code, text) =
+            tribunal(directory.path(), &["check", "ids.json", &rising("op.result - 1")]);
+        assert_eq!(code, expected, "{text}");
+    }
+    let register =
+        python_model("    if op.f == 'write' or op.returned(state): yield op.value or state", "");
+    let mut lost = events("write 1 1; read null null");
+    (lost[3]["type"], lost[3]["error"]) = ("fail".into(), "key not found".into());
+    assert_eq!(check(&lost, &[&register]).0, 1);
+    for (found, expected) in [(5, 0), (6, 1)] {
+        let keyed =
+            events(&format!("write [1,5] [1,5]; write [2,6] [2,6]; read [1,null] [1,{found}]"));
+        assert_eq!(check(&keyed, &[&register, "--independent"]).0, expected);
+    }
+}
+
+#[test]
+fn porcupines_events_are_paired_by_their_ids() {
+    let event = |is_return: bool, id: u8, value: Value| json!({ "ClientId": id, "Kind": is_return, "Id": id, "Value": value });
+    let (put, get) = (json!({ "Op": "put", "Value": 2 }), json!({ "Op": "get" }));
+    let overlapping = [
+        event(false, 1, get.clone()),
+        event(false, 2, put.clone()),
+        event(true, 1, json!(2)),
+        event(true, 2, Value::Null),
+    ];
+    assert_eq!(check(&json!(overlapping), &["--model=kv"]).0, 0);
+    let early = [
+        event(false, 1, get),
+        event(true, 1, json!(2)),
+        event(false, 2, put),
+        event(true, 2, Value::Null),
+    ];
+    assert_eq!(check(&json!(early), &["--model=kv"]).0, 1);
+    let (code, text) = check(&json!(early[1..]), &["--model=kv"]);
+    assert!(code == 64 && text.contains("a call before the return"), "{text}");
+}
+
+#[test]
+fn a_register_transaction_can_delete() {
+    let script = |delete: &str, found: &str| {
+        let steps = [r#"[["w",0,1]]"#, delete].map(|it| format!("txn {it} {it}")).join("; ");
+        events(&format!(r#"{steps}; txn [["r",0,null]] [["r",0,{found}]]"#))
+    };
+    for delete in [r#"[["delete",0]]"#, r#"[["w",0,null]]"#] {
+        assert_eq!(check(&script(delete, "null"), &["--model=rw-register"]).0, 0);
+        assert_eq!(check(&script(delete, "1"), &["--model=rw-register"]).0, 1);
+        assert_eq!(check(&script(delete, "1"), &words("--model rw-register -c serializable")).0, 2);
+    }
+}
+
+#[test]
+fn the_invariant_of_a_counter_has_an_initial_value() {
+    let flags = "--model counter -c invariant";
+    assert_eq!(check(&events("read null null; add 2 2; read null 2"), &words(flags)).0, 0);
+    let vanished = events("add 2 2; read null 2; read null null");
+    assert_is_settled_by_its_commands(&vanished, flags, &[0, 1]);
+    for (initial, expected) in [(10, 0), (9, 1)] {
+        let flags = format!("{flags} --initial {initial}");
+        assert_eq!(check(&events("add 2 2; read null 12"), &words(&flags)).0, expected);
+    }
+}
+
+#[test]
+fn a_scan_can_be_an_operation_with_a_start_and_an_end() {
+    let put = |key| json!([{ "Op": "put", "Key": key, "Value": "v" }, null]);
+    for (found, expected) in [(json!([["b", "v"]]), 0), (json!([["a", "v"]]), 1), (Value::Null, 1)]
+    {
+        let scan =
+            json!([{ "Op": "scan", "Start": "a", "End": "", "Limit": 1, "Reverse": true }, found]);
+        let (code, text) = check(&serial(&json!([put("a"), put("b"), scan])), &["--model=ranges"]);
+        assert_eq!(code, expected, "{text}");
+    }
+    let mut unread = serial(&json!([put("a"), [{ "Op": "scan" }]]));
+    assert_eq!(check(&unread, &["--model=ranges"]).0, 2);
+    unread[0]["Output"] = json!({ "Replaced": 1 });
+    assert_eq!(check(&unread, &["--model=ranges"]).0, 64);
+}
+
+#[test]
+fn endless_input_is_refused_at_either_limit() {
+    for (flag, expected) in [("--mem=100MiB", "exceeds --mem"), ("--budget=1ms", "within --budget")]
+    {
+        let script = r#"yes '{"f":"write","value":1,"start":1,"end":2}' | "$0" check - "$1""#;
+        let mut command = std::process::Command::new("sh");
+        let output =
+            command.args(["-c", script, env!("CARGO_BIN_EXE_tribunal"), flag]).output().unwrap();
+        let text = String::from_utf8_lossy(&output.stderr);
+        assert!(output.status.code() == Some(64) && text.contains(expected), "{text}");
+    }
+}
