@@ -78,6 +78,8 @@ impl ModelProcesses {
         command.env("PYTHONPATH", std::env::join_paths(paths).map_err(io::Error::other)?);
         // Otherwise, each process would list the elements of a set in another order.
         command.env("PYTHONHASHSEED", "0");
+        // A program that also serves earlier releases must not offer them optional requests.
+        command.env("TRIBUNAL_MODEL_CALLS", "init step steps describe");
         let mut child =
             command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn()?;
         let process = ModelProcess {

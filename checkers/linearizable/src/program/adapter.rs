@@ -49,6 +49,35 @@ impl Cache {
         self.texts.intern(text, |text| (text.into(), text.len() as u64 + 16)).0
     }
 
+    /// Returns the targets of the transition. The first answer for it stands.
+    fn add(
+        &mut self,
+        state: TextId,
+        op: Op,
+        Successors { states, why }: Successors,
+        budget: &Budget<'_>,
+    ) -> Result<&[TextId], ModelError> {
+        let before = self.texts.get(state);
+        if op.is_read_only && states.iter().any(|it| !protocol::is_same_state(before, it.get())) {
+            return Err(ModelError::ChangedByRead);
+        }
+        if self.bytes() > budget.bytes_max {
+            return Err(ModelError::TooManyStates(budget.bytes_max >> 20));
+        }
+        let targets: Box<[TextId]> = states
+            .iter()
+            .map(|it| if op.is_read_only { state } else { self.intern(it.get()) })
+            .collect();
+        if let Some(why) = why.map(|why| self.intern(&why)) {
+            self.reasons.insert((state, op.id), why);
+        }
+        Ok(self.transitions.entry((state, op.id)).or_insert_with(|| {
+            self.targets += targets.len() as u64;
+            self.added.push((state, op.id));
+            targets
+        }))
+    }
+
     pub(super) fn bytes(&self) -> u64 {
         let entries = (self.transitions.len() + self.reasons.len()) as u64;
         self.texts.bytes() + entries * TRANSITION_BYTES + self.targets * size_of::<TextId>() as u64
@@ -83,9 +112,12 @@ impl Adapter<'_> {
     }
 
     pub(super) fn fail_at(&self, state: TextId, op: TextId, error: ModelError) {
+        let _ = self.failure.set((error, self.request_in_words(state, op)));
+    }
+
+    fn request_in_words(&self, state: TextId, op: TextId) -> String {
         let op = quoted(&protocol::in_words(&self.text(op)), CHARS_MAX);
-        let request = format!("`{op}` in the state {}", quoted(&self.text(state), CHARS_MAX));
-        let _ = self.failure.set((error, request));
+        format!("`{op}` in the state {}", quoted(&self.text(state), CHARS_MAX))
     }
 
     /// The operations that the program gets, in the order of their invocations.
@@ -165,26 +197,38 @@ impl Adapter<'_> {
         if self.budget.stopped() {
             return Err(ModelError::OutOfTime);
         }
-        let before = self.text(state);
-        let Successors { states, why } =
-            protocol::step(&*self.program.transport, &before, &self.text(op.id))?;
-        if op.is_read_only && states.iter().any(|it| !protocol::is_same_state(&before, it.get())) {
-            return Err(ModelError::ChangedByRead);
+        let (before, text) = (self.text(state), self.text(op.id));
+        let answer = protocol::step(&*self.program.transport, &before, &text)?;
+        self.cache().add(state, op, answer, self.budget).map(Box::from)
+    }
+
+    pub(super) fn is_cached(&self, state: TextId, op: Op) -> bool {
+        self.cache().transitions.contains_key(&(state, op.id))
+    }
+
+    /// Caches the steps of these operations, one after the other, as far as each has exactly one
+    /// next state. Returns how many the program has answered.
+    pub(super) fn prefetch(&self, mut state: TextId, ops: &[Op]) -> usize {
+        if self.failure.get().is_some() || self.budget.stopped() {
+            return 0;
         }
-        let mut cache = self.cache();
-        if cache.bytes() > self.budget.bytes_max {
-            return Err(ModelError::TooManyStates(self.budget.bytes_max >> 20));
+        let request = {
+            let cache = self.cache();
+            let texts = ops.iter().map(|op| &**cache.texts.get(op.id));
+            protocol::StepsRequest::new(cache.texts.get(state), texts)
+        };
+        let answers = request.send(&*self.program.transport).unwrap_or_else(|error| {
+            let later = format!(", and for up to {} later operations", ops.len() - 1);
+            let _ = self.failure.set((error, self.request_in_words(state, ops[0].id) + &later));
+            Vec::new()
+        });
+        let (count, mut cache) = (answers.len(), self.cache());
+        for (&op, answer) in ops.iter().zip(answers) {
+            // The search reports an error if it gets to that step.
+            let Ok(&[next]) = cache.add(state, op, answer, self.budget) else { break };
+            state = next;
         }
-        let targets: Box<[TextId]> = states
-            .iter()
-            .map(|it| if op.is_read_only { state } else { cache.intern(it.get()) })
-            .collect();
-        if let Some(why) = why.map(|why| cache.intern(&why)) {
-            cache.reasons.insert((state, op.id), why);
-        }
-        cache.targets += targets.len() as u64;
-        cache.added.push((state, op.id));
-        Ok(cache.transitions.entry((state, op.id)).or_insert(targets).clone())
+        count
     }
 }
 

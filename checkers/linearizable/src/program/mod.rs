@@ -2,6 +2,7 @@
 
 mod adapter;
 mod hints;
+mod lookahead;
 mod operations;
 mod protocol;
 mod sanity;
@@ -22,6 +23,7 @@ use checkers_core::reason::Reason;
 use checkers_core::vacuity::UNTESTED;
 use checkers_core::verdict::{Evidence, Judgement, OrderEvidence, VIOLATED_FIGURE, Verdict};
 use checkers_core::words::quoted;
+use lookahead::Lookahead;
 use protocol::{CHARS_MAX, ModelError};
 use rustc_hash::FxHashSet;
 use std::sync::{Mutex, OnceLock, PoisonError};
@@ -135,7 +137,7 @@ impl Adapter<'_> {
             return undecided;
         }
         let hints = hints::of(part, history, self.program.declared.order.as_deref());
-        let found = frontier::search_with_hints(self, part, &hints, limits);
+        let found = frontier::search_with_hints(&Lookahead::new(self, part), part, &hints, limits);
         if self.failure.get().is_some() && found.outcome == Outcome::Illegal {
             undecided
         } else {

@@ -9,6 +9,9 @@ use serde_json::value::RawValue;
 /// How much of a state, an operation or an answer an error quotes, in characters.
 pub(super) const CHARS_MAX: usize = 200;
 
+/// No further operation is added to a request for steps of this size, since most may be wasted.
+const STEPS_BYTES_MAX: usize = 32 << 10;
+
 /// Reaches a model program. The caller of the checker does all I/O.
 pub trait Transport: Send + Sync {
     /// Sends a request and returns its answer, both without a line break.
@@ -29,6 +32,8 @@ pub(super) enum ModelError {
     Unreadable(String, serde_json::Error),
     #[error("described {0} of {1} operations")]
     WrongCount(usize, usize),
+    #[error("answered {0} of {1} steps")]
+    WrongStepCount(usize, usize),
     #[error("gave different answers to the same request")]
     Nondeterministic,
     #[error("changed its state, although the operation is declared read-only")]
@@ -47,6 +52,9 @@ pub(super) struct Greeting {
     /// Whether it answers `describe`.
     #[serde(default)]
     pub(super) describe: bool,
+    /// Whether it answers `steps`.
+    #[serde(default)]
+    pub(super) steps: bool,
     /// Equal operations of different processes are otherwise one, which shortens the search.
     #[serde(default)]
     pub(super) with_process: bool,
@@ -121,7 +129,7 @@ pub(super) fn in_words(operation: &str) -> String {
     words
 }
 
-fn parse<T: DeserializeOwned>(answer: &str) -> Result<T, ModelError> {
+fn parse<'a, T: Deserialize<'a>>(answer: &'a str) -> Result<T, ModelError> {
     serde_json::from_str(answer)
         .map_err(|error| ModelError::Unreadable(quoted(answer, CHARS_MAX), error))
 }
@@ -156,19 +164,53 @@ pub(super) fn step(
     state: &str,
     op: &str,
 ) -> Result<Successors, ModelError> {
+    let request = format!(r#"{{"call":"step","state":{state},"op":{op}}}"#);
+    parse_successors(&transport.call(&request).map_err(ModelError::NoAnswer)?)
+}
+
+fn parse_successors(answer: &str) -> Result<Successors, ModelError> {
     #[derive(Deserialize)]
     #[serde(deny_unknown_fields)]
     struct Rejection {
         why: String,
     }
 
-    let request = format!(r#"{{"call":"step","state":{state},"op":{op}}}"#);
-    let answer = transport.call(&request).map_err(ModelError::NoAnswer)?;
     if answer.trim_start().starts_with('{') {
-        let Rejection { why } = parse(&answer)?;
+        let Rejection { why } = parse(answer)?;
         return Ok(Successors { states: Vec::new(), why: Some(quoted(&why, CHARS_MAX)) });
     }
-    Ok(Successors { states: parse(&answer)?, why: None })
+    Ok(Successors { states: parse(answer)?, why: None })
+}
+
+/// Several steps, each from the only next state of the one before.
+pub(super) struct StepsRequest {
+    text: String,
+    count: usize,
+}
+
+impl StepsRequest {
+    pub(super) fn new<'a>(state: &str, ops: impl Iterator<Item = &'a str>) -> Self {
+        let (mut text, mut count) = (format!(r#"{{"call":"steps","state":{state},"ops":["#), 0);
+        let limit = text.len() + STEPS_BYTES_MAX;
+        for op in ops {
+            if text.len() > limit {
+                break;
+            }
+            text.extend([if count == 0 { "" } else { "," }, op]);
+            count += 1;
+        }
+        Self { text: text + "]}", count }
+    }
+
+    /// The program may stop after any step.
+    pub(super) fn send(&self, transport: &dyn Transport) -> Result<Vec<Successors>, ModelError> {
+        let answer = transport.call(&self.text).map_err(ModelError::NoAnswer)?;
+        let all: Vec<&RawValue> = parse(&answer)?;
+        if !(1..=self.count).contains(&all.len()) {
+            return Err(ModelError::WrongStepCount(all.len(), self.count));
+        }
+        all.into_iter().map(|it| parse_successors(it.get())).collect()
+    }
 }
 
 /// A program may print the members of an object in any order.

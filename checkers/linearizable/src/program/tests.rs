@@ -9,6 +9,7 @@ use checkers_core::reason::Reason;
 use checkers_core::verdict::Judgement;
 use proptest::prelude::*;
 use serde_json::{Value, json};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
 
 struct Step<F>(F);
@@ -25,6 +26,41 @@ impl<F: Fn(&Value, &Value) -> Value + Send + Sync> Transport for Step<F> {
     fn error_output(&self) -> String {
         String::new()
     }
+}
+
+/// A register that also answers `steps`, and counts its requests.
+struct ManySteps(Arc<AtomicU32>);
+
+impl Transport for ManySteps {
+    fn call(&self, request: &str) -> Result<String, Box<dyn std::error::Error + Send + Sync>> {
+        self.0.fetch_add(1, Ordering::Relaxed);
+        let request: Value = serde_json::from_str(request)?;
+        let answer = match request["call"].as_str() {
+            Some("init") => json!({ "initial": null, "steps": true }),
+            Some("step") => register(&request["state"], &request["op"]),
+            _ => {
+                let mut state = Some(request["state"].clone());
+                Value::from_iter(request["ops"].as_array().unwrap().iter().map_while(|op| {
+                    let answer = register(state.as_ref()?, op);
+                    state = answer.get(0).cloned();
+                    Some(answer)
+                }))
+            }
+        };
+        Ok(answer.to_string())
+    }
+
+    fn error_output(&self) -> String {
+        String::new()
+    }
+}
+
+/// The verdict, and the number of requests.
+fn check_in_many_steps(history: &History) -> (&'static str, u32) {
+    let requests = Arc::new(AtomicU32::new(0));
+    let declared = Declarations { read_only: vec!["read".into()], ..Declarations::default() };
+    let mut model = ProgramModel::new(Box::new(ManySteps(Arc::clone(&requests))), declared);
+    (model.check("", history, &Budget::default()).word(), requests.load(Ordering::Relaxed))
 }
 
 fn register(state: &Value, op: &Value) -> Value {
@@ -70,7 +106,17 @@ proptest! {
         for order in [None, Some("")] {
             prop_assert_eq!(check(register, order, &history).word(), expected.word());
         }
+        prop_assert_eq!(check_in_many_steps(&history).0, expected.word());
     }
+}
+
+#[test]
+fn serial_operations_share_their_requests() {
+    let pairs = (1..=5000)
+        .flat_map(|it| [("write", it, 4 * it, Some(1)), ("read", it, 4 * it + 2, Some(1))]);
+    let (verdict, requests) = check_in_many_steps(&history(&Vec::from_iter(pairs)));
+    // Most of them are the experiments after the search.
+    assert!(verdict == "valid" && requests < 1000, "{verdict} after {requests} requests");
 }
 
 #[test]
