@@ -3,7 +3,7 @@
 use super::answer::{Answer, doubt};
 use super::conventions::{Reads, adopt_completed_values};
 use super::task::Task;
-use super::{needs, nil_reads, objects};
+use super::{initial, needs, nil_reads, objects};
 use checkers::invariants::{Invariant, Options};
 use checkers_core::history::jsonl::Reading;
 use checkers_core::history::{EventType, History, Value, pairing};
@@ -22,12 +22,23 @@ pub(super) fn judge(
 ) -> Result<Answer, Failure> {
     let (Task { input, file, .. }, mut notes) = (*task, Vec::new());
     needs::invocations(needs::of_invariant(invariant), file, reading)?;
-    let mut judged = judge_invariant(input, &reading.history, invariant, options);
+    let judge = |history: &History| -> Result<_, Failure> {
+        let extended = initial::with_initial_operations(task.request.args, invariant, history)?;
+        let checked = extended.as_ref().unwrap_or(history);
+        let judged = judge_invariant(input, checked, invariant, options);
+        let added = (checked.len() > history.len()).then(|| {
+            let count = checked.len() - history.len();
+            format!("--initial is shown as operations in the first {count} events")
+        });
+        let notes = added.into_iter().chain(objects::type_mismatch(checked, &judged.verdict));
+        Ok((Vec::from_iter(notes), judged))
+    };
+    let (mut notes_of_check, mut judged) = judge(&reading.history)?;
     if judged.verdict != Verdict::Valid
         && let Some(note) = adopt_completed_values(Reads::of_invariant(invariant), reading, file)?
     {
         notes.push(note);
-        judged = judge_invariant(input, &reading.history, invariant, options);
+        (notes_of_check, judged) = judge(&reading.history)?;
     }
     let history = &reading.history;
     doubt(&mut judged, history.assumptions.doubt());
@@ -40,7 +51,7 @@ pub(super) fn judge(
     };
     doubt(&mut judged, vacuity::untested(history).or_else(|| history.vanished_key().map(vanished)));
     doubt(&mut judged, unobserved(invariant, history));
-    notes.extend(objects::type_mismatch(history, &judged.verdict));
+    notes.append(&mut notes_of_check);
     notes.extend(nil_reads::note_on_collections(invariant, history));
     let last_note = assumption(invariant, options, &judged).map(str::to_owned);
     Ok(Answer { last_note, ..Answer::new(input, notes, judged) })

@@ -18,6 +18,8 @@ mod conventions;
 mod drawings;
 mod fields;
 mod functions;
+mod independent;
+mod initial;
 mod input;
 mod invariants;
 mod keys;
@@ -65,11 +67,10 @@ pub fn check(args: &CheckArgs, names: &FunctionArgs) -> Result<Ending, Failure> 
     );
     let request = Request { args, flags: names, model, command, keeps_history: false };
     if let (true, Model::BuiltIn(question)) = (args.stream, model) {
-        let fields = &fields::FieldCheck::new(request);
         let question = question::of_a_stream(args, question)?;
         // What is said of a stream is said at once, and not only when all of them have ended.
         let judge = |input: &String| {
-            let answer = stream::judge(args, question, fields, input)?;
+            let answer = stream::judge(request, question, input)?;
             print::one_stream(args, &answer);
             Ok(answer)
         };

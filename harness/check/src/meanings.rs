@@ -9,12 +9,11 @@ use checkers_core::history::assumptions::MEMBERSHIP_UPDATES;
 use checkers_core::history::import::{is_metadata, is_owner, reports_absence};
 use checkers_core::history::jsonl::Reading;
 use checkers_core::history::pairing::Operation;
-use checkers_core::history::{Datum, EventType, History, NilAnswer, Symbol, Value};
+use checkers_core::history::{Datum, EventType, History, Symbol, Value};
 use checkers_core::verdict::Verdict;
 use checkers_core::words::quoted;
 use checkers_linearizable::presence::Presence;
 use checkers_linearizable::{Object, Semantics, check_model};
-use harness_case::cli::check::NilReadName;
 use harness_config::exit::Failure;
 use harness_run::verdict::judge::{Question, judge_within};
 use std::collections::BTreeSet;
@@ -52,10 +51,25 @@ pub(super) fn apply_flags(request: Request<'_>, history: &mut History) -> Vec<St
             quoted(name, CHARS_MAX)
         ));
     }
-    if request.model.invariant() == Some(Invariant::Counter) {
-        notes.extend(start_counter_at_zero(request, history));
+    let lost = undeclared_errors(request, history, &history.assumptions.errors_of_lost_contact);
+    if !lost.is_empty() {
+        notes.push(format!(
+            "updates with these errors are indeterminate, unless you pass --definite-error: {}",
+            first_error_texts(history, &lost).join("; ")
+        ));
     }
     notes
+}
+
+fn undeclared_errors(request: Request<'_>, history: &History, errors: &[Symbol]) -> Vec<Symbol> {
+    let declared = || request.flags.definite_error.iter().chain(&request.flags.indeterminate_error);
+    let is_declared = |text: &str| declared().any(|it| it == text || it == "*");
+    errors.iter().copied().filter(|error| !is_declared(history.text(*error))).collect()
+}
+
+fn first_error_texts(history: &History, errors: &[Symbol]) -> Vec<String> {
+    let texts = BTreeSet::from_iter(errors.iter().map(|error| history.text(*error)));
+    texts.iter().take(ERRORS_MAX).map(|text| quoted(text, CHARS_MAX)).collect()
 }
 
 /// `has_unused_fields` says whether the model has not seen the fields beside the values.
@@ -114,11 +128,7 @@ impl Trial<'_, '_> {
 
     fn try_definite_errors(&mut self) {
         let (history, request) = (&self.reading.history, self.task.request);
-        let declared = [&request.flags.definite_error, &request.flags.indeterminate_error];
-        let is_declared =
-            |text: &str| declared.into_iter().flatten().any(|it| it == text || it == "*");
-        let mut errors = history.assumptions.ambiguous_errors.clone();
-        errors.retain(|error| !is_declared(history.text(*error)));
+        let errors = undeclared_errors(request, history, &history.assumptions.ambiguous_errors);
         if errors.is_empty() {
             return;
         }
@@ -126,8 +136,7 @@ impl Trial<'_, '_> {
         if !matches!(verdict, Some(Verdict::Invalid { .. })) {
             return;
         }
-        let texts = BTreeSet::from_iter(errors.iter().map(|error| history.text(*error)));
-        let named = Vec::from_iter(texts.iter().take(ERRORS_MAX).map(|it| quoted(it, CHARS_MAX)));
+        let named = first_error_texts(history, &errors);
         let named = Vec::from_iter(named.iter().map(String::as_str));
         self.questions.push(format!(
             "it is invalid if these errors mean that their operations had no effect:{}\nif they \
@@ -272,7 +281,7 @@ fn is_read(history: &History, op: Operation) -> bool {
     matches!(history.text(op.f()), "read" | "get" | "scan" | "dequeue" | "pop" | "poll" | "drain")
 }
 
-fn set_result(history: &mut History, op: Operation, result: Value) {
+pub(super) fn set_result(history: &mut History, op: Operation, result: Value) {
     history.edit_operation(op, |event| {
         if event.kind == EventType::Ok {
             event.value = result;
@@ -380,51 +389,8 @@ fn make_errors_definite(history: &mut History, errors: &[Symbol], model: &Model)
     all.len()
 }
 
-fn counter_reads(history: &History) -> Vec<(Operation, usize)> {
-    let reads = history.operations().iter().filter(|op| {
-        op.outcome(history) == EventType::Ok
-            && matches!(history.text(op.f()), "read" | "read-final")
-    });
-    reads.filter_map(|&op| Some((op, op.complete_index()?))).collect()
-}
-
 fn ignore_nil_reads(history: &mut History) -> usize {
     let reads = std::mem::take(&mut history.assumptions.taken_for_initial);
     reads.iter().for_each(|op| history.ignore_operation(*op));
     reads.len()
-}
-
-/// The invariant counts from zero, and takes only numbers.
-fn start_counter_at_zero(Request { args, .. }: Request<'_>, history: &mut History) -> Vec<String> {
-    let initial: i64 = args.initial.as_deref().and_then(|it| it.parse().ok()).unwrap_or(0);
-    let is_unconstrained = matches!(args.nil_read, Some(NilReadName::Unconstrained));
-    let (mut found, mut ignored) = (0, 0);
-    for (op, completion) in counter_reads(history) {
-        let count = match history.events()[completion].value {
-            Value::Int(count) if initial != 0 => count.saturating_sub(initial),
-            Value::Nil
-                if is_unconstrained
-                    || history.nil_answer(completion) == Some(NilAnswer::Unknown) =>
-            {
-                history.ignore_operation(op);
-                ignored += 1;
-                continue;
-            }
-            Value::Nil => {
-                if history.nil_answer(completion) == Some(NilAnswer::Empty) {
-                    history.assumptions.taken_for_initial.push(op);
-                }
-                found += 1;
-                0
-            }
-            _ => continue,
-        };
-        set_result(history, op, Value::Int(count));
-    }
-    let notes = [
-        (initial != 0).then(|| format!("reads are shown less the initial value, {initial}")),
-        (found > 0).then(|| format!("nil reads have found the initial value ({found} in all)")),
-        (ignored > 0).then(|| format!("nil reads were unconstrained ({ignored} in all)")),
-    ];
-    notes.into_iter().flatten().collect()
 }

@@ -9,6 +9,7 @@ use harness_case::cli::functions::FunctionArgs;
 use harness_config::claim;
 use harness_config::exit::Failure;
 use harness_run::verdict::judge::{Promise, Question};
+use targets_core::interfaces::Interface;
 use workloads::catalogue::Workload;
 use workloads::eventual::EVENTUAL;
 
@@ -88,6 +89,32 @@ impl Model {
 
     pub(super) fn has_scans(&self) -> bool {
         matches!(self, Self::Workload(workload, _) if workload.properties().has_scans)
+    }
+
+    /// Whether its checker takes the names of topics, transactions or messages from the values.
+    pub(super) fn ignores_keys(&self) -> bool {
+        use {Interface as F, Invariant as I};
+        match self {
+            Self::Workload(it, _) => {
+                matches!(it.interface, F::Topic | F::Commit | F::Txn | F::Broadcast)
+            }
+            _ => matches!(self.invariant(), Some(I::Kafka | I::AtomicCommit | I::Broadcast)),
+        }
+    }
+
+    /// Whether its reads may have arguments and its updates results, such as offsets.
+    pub(super) fn uses_arguments_and_results(&self) -> bool {
+        use {Interface as F, Invariant as I};
+        match self {
+            Self::Workload(it, _) => {
+                matches!(it.interface, F::Topic | F::Commit | F::Log | F::Commands)
+                    || it.properties().has_subscriptions
+            }
+            _ => {
+                self.object() == Some(Object::Log)
+                    || matches!(self.invariant(), Some(I::Kafka | I::AtomicCommit | I::LongFork))
+            }
+        }
     }
 
     /// Whether it may constrain the order of a client's operations other than by real time.

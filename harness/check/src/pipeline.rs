@@ -10,7 +10,10 @@ use super::fields::FieldCheck;
 use super::model::Model;
 use super::program::Programs;
 use super::task::Task;
-use super::{conventions, invariants, lost_writes, meanings, objects, transactions, workloads};
+use super::{
+    conventions, independent, initial, invariants, lost_writes, meanings, objects, transactions,
+    workloads,
+};
 use checkers_core::history::import::Format;
 use checkers_core::history::jsonl::Reading;
 use checkers_core::verdict::Verdict;
@@ -50,9 +53,16 @@ fn judge_history(
     conventions::translate(task.request, &mut loaded);
     let Loaded { mut reading, mut notes, format } = loaded;
     notes.extend(meanings::apply_flags(task.request, &mut reading.history));
+    notes.extend(initial::translate_reads(task.request, &mut reading.history));
     let lost = lost_writes::count(task.request.model, &reading.history);
 
-    let mut check = |reading: &mut Reading| check(task, reading, format, programs);
+    let mut check = |reading: &mut Reading| {
+        let mut check_part = |part: &mut Reading| check(task, part, format, programs);
+        match task.request.model.ignores_keys() {
+            true => independent::judge_each_key(reading, &mut check_part),
+            false => check_part(reading),
+        }
+    };
     let mut answer = check(&mut reading)?;
     if answer.verdict.verdict == Verdict::Valid
         && reading.history.has_split_clients()

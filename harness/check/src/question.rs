@@ -1,5 +1,6 @@
 //! From flags to what is asked of a history.
 
+use super::initial;
 use checkers::consistency::Consistency;
 use checkers::invariants::{self, Invariant};
 use checkers_core::history::import::{Format, ImportOptions};
@@ -125,16 +126,10 @@ fn invariant_question(args: &CheckArgs, invariant: Invariant) -> Result<Question
             invariant.name()
         )));
     }
-    if let Some(text) = args
-        .initial
-        .as_deref()
-        .filter(|it| invariant == Invariant::Counter && it.parse::<i64>().is_err())
-    {
-        return Err(Failure::Usage(format!("--initial {text:?}: a counter begins at an integer")));
-    }
+    initial::validate(args, invariant)?;
     let elle: &ElleArgs = &args.elle;
     let options = invariants::Options {
-        total: elle.total_amount,
+        total: elle.total_amount.or_else(|| initial::total_of_balances(args)),
         negative_balances: elle.allow_negative_balances,
         group_size: elle.group_size,
         linearizable: elle.linearizable,

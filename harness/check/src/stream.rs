@@ -3,30 +3,32 @@
 use super::answer::Answer;
 use super::conventions::Reads;
 use super::fields::{FieldCheck, refuse_beside_value, refuse_time_in_input};
-use super::{needs, nil_reads, question};
+use super::task::{Request, Task};
+use super::{meanings, needs, nil_reads, question};
 use checkers_core::history::absent::is_absent_read;
 use checkers_core::history::activity::Activity;
 use checkers_core::history::completed::CompletionWatch;
 use checkers_core::history::import::{Events, Format};
 use checkers_core::history::independent::asks_for_a_key;
-use checkers_core::history::{EventType, NilAnswer, Value};
+use checkers_core::history::jsonl::Reading;
+use checkers_core::history::{EventType, History, NilAnswer, Value};
 use checkers_core::stats::Stats;
 use checkers_core::verdict::{Evidence, OrderEvidence, Verdict};
 use checkers_linearizable::{Ending, Live, Object, Observed, Violation};
-use harness_case::cli::check::CheckArgs;
 use harness_config::exit::Failure;
-use harness_run::verdict::judge::{HistoryVerdict, ObjectQuestion};
+use harness_run::verdict::judge::{HistoryVerdict, ObjectQuestion, judge_object};
 use harness_store::history_file;
 use std::io::BufRead;
 use std::path::Path;
+use std::time::Instant;
 
 /// Judges one input until its end, or until a violation is certain.
 pub(super) fn judge(
-    args: &CheckArgs,
+    request: Request<'_>,
     question: &ObjectQuestion,
-    fields: &FieldCheck<'_>,
     input: &str,
 ) -> Result<Answer, Failure> {
+    let (args, fields) = (request.args, &FieldCheck::new(request));
     let file = history_file::locate(Path::new(input))?;
     let read_as = question::read_as(args);
     let (mut reader, format) = history_file::open_within(&file, read_as.format, args.mem)?;
@@ -40,12 +42,16 @@ pub(super) fn judge(
     let (mut count, mut activity) = (0, Activity::default());
     let mut observed = Observed::new(question.object, &question.semantics);
     let mut completions = Reads::of_object(question.object).map(|_| CompletionWatch::default());
-    let mut silent_reads = 0;
+    let (mut silent_reads, mut kept) = (0, None);
     let (mut open, mut unchecked_result) = (rustc_hash::FxHashMap::default(), None);
     let refuse = |(index, field)| Err(Failure::Usage(format!("{input}: event {index}: {field}")));
     while let Some((index, mut event)) =
         events.next_event().map_err(|error| Failure::Usage(error.to_string()))?
     {
+        // The reader holds all such operations anyway, since it has had to sort them.
+        if count == 0 && events.assumptions().has_intervals {
+            kept = Some(History::new());
+        }
         count = index + 1;
         if question.object != Object::Leader && asks_for_a_key(&event, events.symbols()) {
             return Err(Failure::Usage(format!(
@@ -76,6 +82,9 @@ pub(super) fn judge(
             // It says as little as one that failed.
             event.kind = EventType::Fail;
         }
+        if let Some(history) = &mut kept {
+            history.push(event);
+        }
         if let Some(violation) = live.event(index, &event, events.symbols()) {
             refuse_completed_values(input, completions.as_ref())?;
             unchecked_result.map_or(Ok(()), refuse)?;
@@ -104,6 +113,14 @@ pub(super) fn judge(
         )
     });
     let mut answer = answer(input, format, damage, ending, count);
+    if let Some(mut history) = kept.filter(|_| answer.verdict.verdict == Verdict::Valid) {
+        (history.symbols, history.assumptions) = (events.symbols().clone(), events.assumptions());
+        let task = Task { request, input, file: &file, began: Instant::now() };
+        meanings::refuse_ambiguity(&task, &Reading::of(history), &answer, false, &mut |other| {
+            let spend = task.spend(other.history.len());
+            Some(judge_object(input, &other.history, question, spend).verdict)
+        })?;
+    }
     answer.notes.extend(fields.describe_others(input, &events.assumptions()));
     Ok(Answer { last_note, ..answer })
 }

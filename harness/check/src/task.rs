@@ -44,6 +44,7 @@ impl Request<'_> {
             is_verbatim: matches!(self.model, Model::Program(_)),
             distrusts_echoes: self.model.object() == Some(Object::Counter)
                 || self.model.invariant() == Some(Invariant::Counter),
+            uses_arguments_and_results: self.model.uses_arguments_and_results(),
             is_accounted_later: !self.args.stream,
         }
     }
@@ -54,7 +55,9 @@ impl Request<'_> {
             [] => &["tribunal".to_owned(), "check".to_owned(), "FILE".to_owned()],
             words => words,
         };
-        format!("\n    {}", shell::command(&[start, flags].concat()))
+        // Most of the flags need the whole history.
+        let words = start.iter().filter(|word| *word != "--stream").chain(flags);
+        format!("\n    {}", shell::command(&Vec::from_iter(words.cloned())))
     }
 }
 

@@ -3,14 +3,13 @@
 use super::answer::{Answer, doubt};
 use super::model::Model;
 use super::task::Task;
-use super::{drawings, lost_writes, needs};
+use super::{drawings, independent, lost_writes, needs};
 use checkers::final_state::count_lost_in_table;
 use checkers_core::history::History;
 use checkers_core::history::import::Format;
 use checkers_core::history::jsonl::Reading;
 use checkers_core::stats::stats;
 use checkers_core::verdict::{Judgement, Verdict};
-use checkers_core::words::quoted;
 use checkers_linearizable::multi_register::{
     MultiRegister, has_deletes, has_reads, has_repeated_values,
 };
@@ -30,8 +29,6 @@ const NO_READ: &str = "vacuous: no acknowledged transaction read anything, so an
 
 /// What helps whoever named the wrong model.
 const OTHER_MODEL: &str = "\nis --model correct? see: tribunal list models";
-
-const KEY_CHARS_MAX: usize = 80;
 
 /// So many notes name the operations that are no transactions.
 const LEFT_OUT_MAX: usize = 16;
@@ -139,7 +136,7 @@ fn judge_tables(
     let decisive = first("invalid").or(first("unknown"));
     let mut verdict = decisive.unwrap_or(&all[0]).1.clone();
     if let (Some(key), true) = (decisive.and_then(|(key, _)| *key), tables.len() > 1) {
-        notes.push(format!("the verdict is that of the key {}", quoted(key, KEY_CHARS_MAX)));
+        notes.push(independent::note_on_decisive_key(key));
     } else if tables.len() > 1 {
         let figures = &mut verdict.judgements[0].figures;
         figures

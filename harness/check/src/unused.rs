@@ -1,5 +1,6 @@
 //! Options that the question does not use: refused, with what does use them.
 
+use super::initial;
 use checkers::invariants::Invariant;
 use checkers_transactions::Kind;
 use harness_case::cli::check::{CheckArgs, ElleArgs};
@@ -10,8 +11,10 @@ use harness_run::verdict::judge::Question;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum By {
     Objects,
-    /// Also the invariant of counters.
+    /// Also the invariants that have an initial value.
     States,
+    /// Also the invariant of counters.
+    NilReads,
     Transactions,
     /// Transactions over registers: the order of their versions needs assumptions.
     Registers,
@@ -21,8 +24,9 @@ enum By {
 impl By {
     fn uses(self, question: &Question) -> bool {
         match (self, question) {
-            (Self::Objects | Self::States, Question::Object(_))
-            | (Self::States, Question::Invariant(Invariant::Counter, _))
+            (Self::States, Question::Invariant(invariant, _)) => initial::is_supported(*invariant),
+            (Self::Objects | Self::States | Self::NilReads, Question::Object(_))
+            | (Self::NilReads, Question::Invariant(Invariant::Counter, _))
             | (Self::Transactions, Question::Transactions(_)) => true,
             (Self::Registers, Question::Transactions(asked)) => asked.kind == Kind::RwRegister,
             (Self::Invariant(by), Question::Invariant(asked, _)) => by == *asked,
@@ -33,7 +37,9 @@ impl By {
     /// The flags that ask such a question.
     fn flags(self) -> String {
         match self {
-            Self::Objects | Self::States => "an object, such as --model cas-register".to_owned(),
+            Self::Objects | Self::States | Self::NilReads => {
+                "an object, such as --model cas-register".to_owned()
+            }
             Self::Transactions => "transactions, such as --model list-append".to_owned(),
             Self::Registers => "--model rw-register".to_owned(),
             // The object of that name is asked for without it.
@@ -51,7 +57,7 @@ pub(super) fn refuse(args: &CheckArgs, question: Option<&Question>) -> Result<()
     let options = [
         ("--semantics", args.semantics.is_some(), By::Objects),
         ("--initial", args.initial.is_some(), By::States),
-        ("--nil-read", args.nil_read.is_some(), By::States),
+        ("--nil-read", args.nil_read.is_some(), By::NilReads),
         ("--failed-cas", args.failed_cas.is_some(), By::Objects),
         ("--open", args.open.is_some(), By::Objects),
         ("--permits", args.permits.is_some(), By::Objects),

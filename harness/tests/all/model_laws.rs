@@ -16,10 +16,10 @@ const FENCED: &str = "acquire null 1; release 1 1; acquire null 2";
 const REGISTERS: &str = r#"txn [["w",0,1]] [["w",0,1]]; txn [["r",0,null]] [["r",0,1]]"#;
 const LISTS: &str = r#"txn [["append",0,1]] [["append",0,1]]; txn [["r",0,null]] [["r",0,[1]]]"#;
 const TOPIC: &str = concat!(
-    r#"txn [["send",K,1]] [["send",K,[0,1]]]; txn [["poll"]] [["poll",{"K":[[0,1]]}]]; "#,
-    r#"poll [["poll"]] [["poll",{"K":[[0,1]]}]]"#
+    r#"txn [["send",0,1]] [["send",0,[0,1]]]; txn [["poll"]] [["poll",{"0":[[0,1]]}]]; "#,
+    r#"poll [["poll"]] [["poll",{"0":[[0,1]]}]]"#
 );
-const COMMIT: &str = r#"vote [K,"yes"] [K,"yes"]; decide K [K,"commit"]"#;
+const COMMIT: &str = r#"vote [7,"yes"] [7,"yes"]; decide 7 [7,"commit"]"#;
 const IDS: &str = "generate null 1; generate null 2";
 
 /// The flags of a model, a valid history as for [`operations`], and a replacement that breaks it.
@@ -61,7 +61,7 @@ const MODELS: &[(&str, &str, [&str; 2])] = &[
     ("rw-register", REGISTERS, [r#""r",0,1"#, r#""r",0,2"#]),
     (
         "write-skew",
-        r#"txn [["append",K,1]] [["append",K,1]]; txn [["r",K,null]] [["r",K,[1]]]"#,
+        r#"txn [["append",0,1]] [["append",0,1]]; txn [["r",0,null]] [["r",0,[1]]]"#,
         ["[1]]]", "[2]]]"],
     ),
     (
@@ -83,21 +83,21 @@ const MODELS: &[(&str, &str, [&str; 2])] = &[
     ("ids", IDS, ["null 2", "null 1"]),
     (
         "kafka",
-        r#"send [["send",K,1]] [["send",K,[0,1]]]; poll [["poll"]] [["poll",{"K":[[0,1]]}]]"#,
+        r#"send [["send",0,1]] [["send",0,[0,1]]]; poll [["poll"]] [["poll",{"0":[[0,1]]}]]"#,
         ["[[0,1]]}", "[[0,2]]}"],
     ),
     ("exactly-once", TOPIC, ["[[0,1]]}", "[[0,2]]}"]),
     ("atomic-commit", COMMIT, ["yes", "no"]),
     ("commit", COMMIT, ["yes", "no"]),
     ("ranges", REGISTER, ["null 2", "null 1"]),
+    ("watch", "put 5 1; put 6 2; watch 1 [[1,5],[2,6]]; get null [2,6]", ["[[1,5],", "["]),
+    ("commands", r#"run "a" 0; run "b" 0"#, [r#""b" 0"#, r#""b" 1"#]),
+    ("custom", REGISTER, ["null 2", "null 1"]),
+    ("effects", "submit 1 1; submit 2 2", ["2 2", "1 1"]),
 ];
 
-/// Their verdicts rest on records that only a run writes, so the laws of runs cover them.
-const OF_RUNS: [&str; 4] = ["watch", "commands", "custom", "effects"];
-
-/// The reader of intervals knows no place for their results, and must name them in a refusal.
-const WITHOUT_INTERVALS: [&str; 6] =
-    ["log", "long-fork", "kafka", "exactly-once", "atomic-commit", "commit"];
+/// Their verdicts rest on records that only a run writes, so no history of operations passes.
+const OF_RUNS: [&str; 2] = ["custom", "effects"];
 
 #[derive(Clone)]
 struct Operation {
@@ -108,7 +108,7 @@ struct Operation {
     result: Option<Value>,
 }
 
-/// The serial operations of one client, each as `F ARGUMENT RESULT`. `K` stands for the key.
+/// The serial operations of one client, each as `F ARGUMENT RESULT`.
 fn operations(script: &str, key: i64) -> Vec<Operation> {
     let parse = |op: Vec<&str>| Operation {
         f: op[0].to_owned(),
@@ -116,7 +116,7 @@ fn operations(script: &str, key: i64) -> Vec<Operation> {
         argument: op[1].parse().unwrap(),
         result: Some(op[2].parse().unwrap()),
     };
-    script.replace('K', &key.to_string()).split("; ").map(words).map(parse).collect()
+    script.split("; ").map(words).map(parse).collect()
 }
 
 /// A process ends with its indeterminate operation, so that one gets a process of its own.
@@ -211,10 +211,8 @@ fn check_laws(flags: &[&str], script: &str, [old, new]: [&str; 2]) -> Vec<String
     let is_breach = |((file, verdict), answer): &(&(String, &str), &Value)| {
         let is_unnamed =
             file.starts_with("field") && !answer["notes"].to_string().contains("shard");
-        let is_refused = file.contains("intervals")
-            && flags.iter().any(|flag| WITHOUT_INTERVALS.contains(flag))
-            && answer["error"].to_string().contains("does not check");
-        !is_refused && (answer["verdict"] != *verdict || is_unnamed)
+        let is_of_runs = flags.iter().any(|flag| OF_RUNS.contains(flag));
+        answer["verdict"] != if is_of_runs { "unknown" } else { *verdict } || is_unnamed
     };
     let breaches = expected.iter().zip(&answers).filter(is_breach);
     breaches
@@ -229,7 +227,7 @@ fn every_model_obeys_the_laws_in_every_format() {
     let listed = tribunal(std::path::Path::new("."), &["list", "models", "--json"]).1;
     let listed: Vec<Value> = serde_json::from_str(&listed).unwrap();
     let listed = BTreeSet::from_iter(listed.iter().map(|row| row["model"].as_str().unwrap()));
-    let covered = MODELS.iter().map(|(flags, ..)| words(flags)[0]).chain(OF_RUNS);
+    let covered = MODELS.iter().map(|(flags, ..)| words(flags)[0]);
     assert_eq!(listed, BTreeSet::from_iter(covered));
 
     let breaches = MODELS.iter().flat_map(|(flags, script, replacement)| {

@@ -52,6 +52,9 @@ fn an_error_is_asked_about_only_if_its_meaning_decides_the_verdict() {
     {
         assert_eq!(check(&history(error, found), &["--model=kv"]).0, expected, "{error} {found}");
     }
+    assert!(check(&history("i/o timeout", 2), &["--model=kv"]).1.contains("error: i/o timeout"));
+    assert_is_settled_by_its_commands(&history("wrong version", 2), "--model kv --stream", &[1, 0]);
+    assert_eq!(check(&history("wrong version", 1), &words("--model kv --stream")).0, 0);
     let missed = json!([
         [{ "Op": "put", "Value": 1 }, null],
         [{ "Op": "delete" }, { "Err": "not found" }],
@@ -205,6 +208,42 @@ fn the_invariant_of_a_counter_has_an_initial_value() {
         let flags = format!("{flags} --initial {initial}");
         assert_eq!(check(&events("add 2 2; read null 12"), &words(&flags)).0, expected);
     }
+}
+
+#[test]
+fn an_initial_value_of_an_invariant_is_expected_and_must_not_be_lost() {
+    let fork =
+        r#"write [["w",0,1]] [["w",0,1]]; read [["r",0,null],["r",1,null]] [["r",0,1],["r",1,9]]"#;
+    let transfer = r#"{"from":0,"to":1,"amount":1}"#;
+    let bank = &format!("transfer {transfer} {transfer}; read null [4,6]");
+    for (model, script, right, wrong) in [
+        ("set -c invariant", "add 1 1; read null [1,7]", "[7]", "[7,8]"),
+        ("set-full", "add 1 1; read null [1,7]", "[7]", "[7,8]"),
+        ("causal-reverse", "write 1 1; read null [1,7]", "[7]", "[7,8]"),
+        ("total-queue", "enqueue 1 1; drain null [7,1]", "[7]", "[7,8]"),
+        ("fifo-order", "enqueue 1 1; drain null [7,8,1]", "[7,8]", "[8,7]"),
+        ("monotonic", "read null 5; write 6 6; read null 6", "5", "6"),
+        ("long-fork", fork, "9", "8"),
+        ("bank", bank, "[5,5]", "[5,6]"),
+    ] {
+        for (initial, expected) in [(right, 0), (wrong, 1), ("[", 64)] {
+            let flags = format!("--model {model} --initial {initial}");
+            let (code, text) = check(&events(script), &words(&flags));
+            assert_eq!(code, expected, "{flags}: {text}");
+        }
+    }
+}
+
+#[test]
+fn a_topic_under_one_key_knows_no_message_of_another() {
+    let send = r#"send [["send",0,1]] [["send",0,[0,1]]]"#;
+    let poll = r#"poll [["poll"]] [["poll",{"0":[[0,1]]}]]"#;
+    let mut history = events(&[send, poll, poll].join("; "));
+    for (event, key) in history.as_array_mut().unwrap().iter_mut().zip([1, 1, 1, 1, 2, 2]) {
+        (event["key"], event["process"]) = (key.into(), key.into());
+    }
+    let (code, text) = check(&history, &["--model=kafka"]);
+    assert!(code == 1 && text.contains("the key 2") && text.contains("events 4 .. 5"), "{text}");
 }
 
 #[test]

@@ -58,16 +58,20 @@ pub struct OtherField {
 pub struct Assumptions {
     /// The names of some of the other fields.
     pub metadata: BTreeSet<String>,
-    /// In the order of their events. The next two are also empty unless the policy asks for them.
+    /// In the order of their events. The next is also empty unless the policy asks for it.
     pub other_fields: Vec<OtherField>,
     /// The fields of `Input` and `Output` that nothing checks, each with its first line.
     pub unchecked: Vec<(usize, UncheckedField)>,
     /// The errors that have made writes indeterminate, although they may be rejections.
     pub ambiguous_errors: Vec<Symbol>,
+    /// Those that say by themselves that the outcome is unknown.
+    pub errors_of_lost_contact: Vec<Symbol>,
     /// The updates whose result `true` was taken for an acknowledgment, and removed.
     pub acknowledged_with_true: Vec<Operation>,
     /// The reads whose ambiguous nil was taken for the initial value of a counter.
     pub taken_for_initial: Vec<Operation>,
+    /// Whether operations have a start and an end, so that all are read before the first event.
+    pub has_intervals: bool,
     /// A time in an `Input`. If it is an argument, it may explain a violation.
     pub time_in_input: Option<UncheckedField>,
     /// The arguments and results that events have beside their values, by function and name.

@@ -1,4 +1,4 @@
-//! Changes recorded operations, to check them under another meaning. Events keep their indices.
+//! Changes recorded operations, to check them under another meaning or apart from the others.
 
 use super::pairing::Operation;
 use super::rename::IGNORED;
@@ -29,5 +29,27 @@ impl History {
     pub fn mark_nil_as_found(&mut self, completions: impl IntoIterator<Item = usize>) {
         self.nils.extend(completions.into_iter().map(|index| index as u32));
         self.nils.sort_unstable();
+    }
+
+    /// Replaces the events by `first`, followed by those of `source` at these ascending indices.
+    /// The symbols have to extend those of `source`.
+    #[doc(hidden)]
+    pub fn replace_events(&mut self, first: &[Event], source: &Self, indices: &[usize]) {
+        self.events.clear();
+        self.events.extend(first);
+        self.nils.clear();
+        self.nil_exceptions.clear();
+        for &index in indices {
+            let event = source.events[index];
+            self.events.push(event);
+            if let Some(meaning) = source.nil_answer(index) {
+                self.note_nil(meaning);
+            }
+        }
+        self.final_from = source.final_from.map(|from| {
+            (first.len() + indices.partition_point(|index| *index < from as usize)) as u32
+        });
+        self.paired.take();
+        self.model.take();
     }
 }

@@ -18,6 +18,8 @@ pub struct FieldPolicy {
     pub is_verbatim: bool,
     /// Whether an `Output` that equals its argument may be a result, such as the sum after an add.
     pub distrusts_echoes: bool,
+    /// Whether the model checks the argument of a read and the result of an update.
+    pub uses_arguments_and_results: bool,
     /// Whether the caller accounts for every field afterwards. The reader then keeps the values of
     /// other fields, and notes the unchecked ones instead of refusing the first.
     pub is_accounted_later: bool,

@@ -33,7 +33,7 @@ pub struct CheckArgs {
     /// Preset for interpreting results [default: jepsen; strict for stored runs]
     #[arg(long, value_enum, value_name = "PRESET")]
     pub semantics: Option<SemanticsName>,
-    /// Initial value of a register or counter, as JSON
+    /// Initial value of a register, a counter or a collection, as JSON
     #[arg(long, value_name = "JSON")]
     pub initial: Option<String>,
     /// How to interpret a read that returns nil

@@ -28,7 +28,7 @@ pub struct FunctionArgs {
     pub definite_error: Vec<String>,
     /// An error that leaves open whether its operation had an effect, or `*` for all that are not
     /// declared definite; may be repeated
-    #[arg(long, value_name = "TEXT", conflicts_with = "stream")]
+    #[arg(long, value_name = "TEXT")]
     pub indeterminate_error: Vec<String>,
     /// For a model program: a JSON pointer to the revision in a result. That order is tried first
     #[arg(long, value_name = "POINTER", value_parser = pointer)]

@@ -155,6 +155,12 @@ fn meaningful_zero(f: &str, output: &Json) -> Option<UncheckedField> {
     }
 }
 
+/// Whether an `Output` says no more than how its operation has ended.
+fn is_status(output: &Json) -> bool {
+    let result = field(output, VALUE).or_else(|| field(output, &["result"])).unwrap_or(output);
+    result.is_boolean() || result.is_string() || result.is_null()
+}
+
 /// An operation as it was recorded.
 struct Recorded<'a> {
     f: Option<String>,
@@ -207,6 +213,7 @@ impl Recorded<'_> {
         let expects = match f {
             Some(f) if READS.contains(&f) => Expects::Reading,
             Some("cas") => Expects::Swap,
+            _ if policy.uses_arguments_and_results && !is_status(&output) => Expects::Result,
             Some(f) if WRITES.contains(&f) || f == "delete" => Expects::Acknowledgement,
             None | Some("txn" | SCAN | "contains" | "count" | "propose" | "learn") => {
                 Expects::Result
@@ -242,7 +249,8 @@ impl Recorded<'_> {
             || is_acknowledgement(result)
             || result == argument && !policy.distrusts_echoes
             || policy.ignores(name, RESULT);
-        let used = if reads { result } else { argument };
+        let drops_argument = reads && !(policy.uses_arguments_and_results && self.value.is_null());
+        let used = if drops_argument { result } else { argument };
         unchecked.extend(unused_input_fields(&self.input, f.unwrap_or_default(), used));
         let of_result = (!is_accounted_for)
             .then(|| UncheckedField::new("", &format!("{name}.{RESULT}"), result));
@@ -258,7 +266,7 @@ impl Recorded<'_> {
         let may_report_change = policy.is_accounted_later
             && output == true
             && f.is_some_and(|f| MEMBERSHIP_UPDATES.contains(&f));
-        if reads && (self.input.is_object() || asked.value == self.value) {
+        if drops_argument && (self.input.is_object() || asked.value == self.value) {
             asked.value = Json::Null;
         }
         if !has_result {
@@ -355,6 +363,7 @@ pub(super) fn piece_of_interval(draft: &mut Draft, rules: &mut Rules) -> Fallibl
             .map(|text| text.clone().unwrap_or_else(|| draft.value_as_text(&rules.symbols))),
         false => [argument.to_string(), outcome.value.to_string()],
     };
+    rules.assumptions.has_intervals = true;
     let f = f.as_deref();
     let kind = draft.kind.map_or(outcome.kind, |kind| kind.is);
     if f.is_some_and(|f| f != "cas" && !READS.contains(&f)) {
@@ -365,11 +374,14 @@ pub(super) fn piece_of_interval(draft: &mut Draft, rules: &mut Rules) -> Fallibl
         outcome.error.map(|error| (reports_lost_contact(&error), rules.symbols.intern(&error)));
     let may_be_rejected =
         draft.kind.is_none() && f.is_none_or(|f| !READS.contains(&f) && f != SCAN);
-    if let Some((false, error)) =
-        error.filter(|_| may_be_rejected && rules.fields.is_accounted_later)
-        && rules.assumptions.ambiguous_errors.last() != Some(&error)
-    {
-        rules.assumptions.ambiguous_errors.push(error);
+    if let Some((is_lost_contact, error)) = error.filter(|_| may_be_rejected) {
+        let errors = match is_lost_contact {
+            true => &mut rules.assumptions.errors_of_lost_contact,
+            false => &mut rules.assumptions.ambiguous_errors,
+        };
+        if errors.last() != Some(&error) {
+            errors.push(error);
+        }
     }
     // A read that is recorded as failed keeps the error that says its key is absent.
     let stated_error = draft.error.filter(|_| kind == EventType::Fail && outcome.nil.is_some());

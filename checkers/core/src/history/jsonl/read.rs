@@ -43,6 +43,12 @@ pub struct Reading {
 }
 
 impl Reading {
+    /// A history whose file is no longer at hand.
+    #[doc(hidden)]
+    pub fn of(history: History) -> Self {
+        Self { history, torn: None, remarks: Vec::new(), lines: Vec::new() }
+    }
+
     /// The line in which the event of this index begins, counted from one.
     pub fn line(&self, index: usize) -> usize {
         self.lines.get(index).map_or(index + 1, |line| *line as usize)
