@@ -18,18 +18,31 @@ const ERROR_CHARS_MAX: usize = 60;
 /// The `write` of this value that was answered `fail`, or the `cas` to it, if there is one; of
 /// another object whatever puts the value there.
 pub fn failed_write(history: &History, key: Option<Symbol>, value: &Datum) -> Option<Operation> {
+    failed_write_before(history, key, value, usize::MAX)
+}
+
+/// The same among those that began before this event. No later one can explain its result.
+#[doc(hidden)]
+pub fn failed_write_before(
+    history: &History,
+    key: Option<Symbol>,
+    value: &Datum,
+    index: usize,
+) -> Option<Operation> {
     let [cas, read] = ["cas", "read"].map(|f| history.symbols.get(f));
-    history.operations().iter().copied().find(|operation| {
-        let invoke = &history.events()[operation.invoke_index()];
-        let set = || match Some(invoke.f) {
-            f if f == read => None,
-            f if f == cas => second(history, invoke.value),
-            _ => Some(history.datum(invoke.value)),
-        };
-        invoke.key == key
-            && operation.outcome(history) == EventType::Fail
-            && set().as_ref() == Some(value)
-    })
+    history.operations().iter().copied().take_while(|it| it.invoke_index() < index).find(
+        |operation| {
+            let invoke = &history.events()[operation.invoke_index()];
+            let set = || match Some(invoke.f) {
+                f if f == read => None,
+                f if f == cas => second(history, invoke.value),
+                _ => Some(history.datum(invoke.value)),
+            };
+            invoke.key == key
+                && operation.outcome(history) == EventType::Fail
+                && set().as_ref() == Some(value)
+        },
+    )
 }
 
 fn second(history: &History, pair: Value) -> Option<Datum> {
@@ -59,9 +72,10 @@ pub fn behind(evidence: &OrderEvidence, history: &History) -> Option<Operation> 
     let indices = [alone.complete_index, Some(alone.invoke_index)];
     let named = indices.into_iter().flatten().map(|index| &history.events()[index]);
     let key = history.events()[alone.invoke_index].key;
+    let end = alone.complete_index.unwrap_or(usize::MAX);
     named
         .filter(|event| event.value != Value::Nil)
-        .find_map(|event| failed_write(history, key, &history.datum(event.value)))
+        .find_map(|event| failed_write_before(history, key, &history.datum(event.value), end))
 }
 
 /// Adds it to the sentence of a model that does not know of it.

@@ -142,7 +142,8 @@ impl Reason {
         Some(match self.reported() {
             Self::Undecided => {
                 "If a limit was reached, increase `--check-budget`, or run `tribunal check` with a \
-                 larger `--budget` or `--mem`. Otherwise record a longer history."
+                 larger `--budget` or `--mem`. Otherwise supply what the message names as missing, \
+                 or record a longer history."
             }
             Self::IncompleteRun => "Repeat the run, and let it finish.",
             Self::TooFewOperations => {

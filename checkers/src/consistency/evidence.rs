@@ -97,7 +97,7 @@ pub(super) fn thin_air(history: &History, reading: &Reading, op: &Op) -> OrderEv
         true => None,
         false => {
             let found = history.datum(events[op.ret as usize].value);
-            provenance::failed_write(history, key, &found)
+            provenance::failed_write_before(history, key, &found, op.ret as usize)
         }
     };
     let why = failed.map_or("the value it read was never written".to_owned(), |write| {

@@ -1,8 +1,9 @@
 //! Translates the conventions of other tools into those of the checkers, with a note on each.
 
-use super::task::Request;
+use super::task::{Request, Task};
 use super::{functions, keys};
 use checkers::invariants::Invariant;
+use checkers_core::history::import::Remark;
 use checkers_core::history::jsonl::Reading;
 use checkers_linearizable::Object;
 use harness_config::exit::Failure;
@@ -21,6 +22,15 @@ pub(super) fn translate(Request { args, flags, model, .. }: Request<'_>, loaded:
     }
     if model.invariant() == Some(Invariant::Bank) && history.key_balances_by_account() {
         notes.push("reads are lists: a balance without an account has that of its position".into());
+    }
+}
+
+/// Also replaces the note that the order of the file is used.
+pub(super) fn order_by_time(task: &Task<'_>, Loaded { reading, notes, .. }: &mut Loaded) {
+    let count = reading.sort_by_recorded_times();
+    for remark in reading.remarks.iter().filter(|it| matches!(it, Remark::TimeRaised { .. })) {
+        notes.retain(|note| !note.ends_with(&remark.to_string()));
+        notes.push(format!("{}: events were moved to their times ({count} in all)", task.input));
     }
 }
 

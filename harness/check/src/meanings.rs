@@ -9,7 +9,7 @@ use checkers_core::history::assumptions::MEMBERSHIP_UPDATES;
 use checkers_core::history::import::{is_metadata, is_owner, reports_absence};
 use checkers_core::history::jsonl::Reading;
 use checkers_core::history::pairing::Operation;
-use checkers_core::history::{Datum, EventType, History, Symbol, Value};
+use checkers_core::history::{Datum, EventType, History, NilAnswer, Symbol, Value};
 use checkers_core::verdict::Verdict;
 use checkers_core::words::quoted;
 use checkers_linearizable::presence::Presence;
@@ -86,12 +86,14 @@ pub(super) fn refuse_ambiguity(
             trial.try_definite_errors();
             trial.try_reported_changes();
             trial.try_named_owners();
+            trial.try_found_nil_reads();
         }
         Verdict::Invalid { .. } => {
             if has_unused_fields {
                 trial.try_other_fields();
             }
             trial.try_unconstrained_counter_reads();
+            trial.try_order_of_times();
         }
         Verdict::Unknown { .. } => {}
     }
@@ -172,7 +174,7 @@ impl Trial<'_, '_> {
                 let lines =
                     evidence.ops().iter().map(|op| self.reading.line(op.invoke_index).to_string());
                 self.questions.push(format!(
-                    "if the result true says that a {function} has changed something, the \
+                    "if the result true says that `{function}` has changed something, the \
                      operations in the lines {} contradict each other, which a model program can \
                      check; if it only acknowledges it:{}",
                     Vec::from_iter(lines).join(", "),
@@ -226,10 +228,55 @@ impl Trial<'_, '_> {
             && args.nil_read.is_none()
             && self.verdict_after(ignore_nil_reads) == Some(Verdict::Valid)
         {
+            self.ask_about_nil_reads();
+        }
+    }
+
+    /// Jepsen's nil that says nothing is no convention of operations with a start and an end.
+    fn try_found_nil_reads(&mut self) {
+        let (Request { args, model, .. }, history) = (self.task.request, &self.reading.history);
+        let is_declared = args.nil_read.is_some() || args.semantics.is_some();
+        if is_declared || model.object().is_none() || !history.assumptions.has_intervals {
+            return;
+        }
+        let is_empty = |op: &Operation| {
+            matches!(history.text(op.f()), "read" | "get")
+                && op.complete_index().and_then(|it| history.nil_answer(it))
+                    == Some(NilAnswer::Empty)
+        };
+        let mark = |history: &mut History| {
+            ["read", "get"].map(|f| history.treat_nil_as_found(f, NilAnswer::Empty)).iter().sum()
+        };
+        if history.operations().iter().any(is_empty)
+            && matches!(self.verdict_after(mark), Some(Verdict::Invalid { .. }))
+        {
+            self.ask_about_nil_reads();
+        }
+    }
+
+    fn ask_about_nil_reads(&mut self) {
+        self.questions.push(format!(
+            "if a read of nil says nothing:{}\nif it has found the initial value:{}",
+            self.command_with("nil-read", &["unconstrained"]),
+            self.command_with("nil-read", &["found"]),
+        ));
+    }
+
+    /// Some recorders write an invocation only together with its completion.
+    fn try_order_of_times(&mut self) {
+        if self.task.request.flags.event_order.is_some()
+            || self.reading.history.assumptions.raised_times.is_empty()
+        {
+            return;
+        }
+        let mut sorted = self.reading.clone();
+        sorted.sort_by_recorded_times();
+        if (self.check)(&mut sorted) == Some(Verdict::Valid) {
             self.questions.push(format!(
-                "if a read of nil says nothing:{}\nif it has found the initial value:{}",
-                self.command_with("nil-read", &["unconstrained"]),
-                self.command_with("nil-read", &["found"]),
+                "it is valid if the times of the events say when they happened:{}\nif their order \
+                 in the file says that, as in Jepsen:{}",
+                self.command_with("event-order", &["time"]),
+                self.command_with("event-order", &["file"]),
             ));
         }
     }

@@ -52,7 +52,8 @@ pub(super) fn judge(
             Some(Unfit::Operation { index, problem }) => {
                 let line = reading.line(index);
                 return Err(Failure::Usage(format!(
-                    "{}:{line}: {problem}\nis --model correct? see: tribunal list models",
+                    "{}:{line}: {problem}\nis --model correct? see: tribunal list models; --map-function \
+                     renames a function, and --ignore-function skips it",
                     file.display()
                 )));
             }

@@ -17,6 +17,7 @@ use super::{
 use checkers_core::history::import::Format;
 use checkers_core::history::jsonl::Reading;
 use checkers_core::verdict::Verdict;
+use harness_case::cli::functions::EventOrder;
 use harness_config::exit::Failure;
 use harness_run::verdict::judge::Question;
 use harness_store::history_file::Loaded;
@@ -49,6 +50,9 @@ fn judge_history(
     loaded.reading.history.restore_nil_reads_of_a_run();
     if let Some(index) = final_from {
         loaded.reading.history.mark_final_reads_from(index);
+    }
+    if task.request.flags.event_order == Some(EventOrder::Time) {
+        conventions::order_by_time(task, &mut loaded);
     }
     conventions::translate(task.request, &mut loaded);
     let Loaded { mut reading, mut notes, format } = loaded;

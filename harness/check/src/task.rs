@@ -41,6 +41,9 @@ impl Request<'_> {
     pub(super) fn field_policy(&self) -> FieldPolicy {
         FieldPolicy {
             ignored: self.flags.ignore_field.clone(),
+            mapped_functions: Vec::from_iter(
+                self.flags.rules().into_iter().filter_map(|(f, to)| Some((f.into(), to?.into()))),
+            ),
             is_verbatim: matches!(self.model, Model::Program(_)),
             distrusts_echoes: self.model.object() == Some(Object::Counter)
                 || self.model.invariant() == Some(Invariant::Counter),

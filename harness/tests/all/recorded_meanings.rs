@@ -69,6 +69,49 @@ fn true_may_say_that_an_update_has_changed_something() {
     assert_eq!(check(&events(once), &["--model=set"]).0, 0);
     let twice = once.replace("remove", "remove 5 true; remove");
     assert_is_settled_by_its_commands(&events(&twice), "--model set", &[0]);
+    for (f, output) in [("add", json!({ "Value": true })), ("insert", json!(true))] {
+        let add = json!([{ "Op": f, "Value": 1 }, output]);
+        let history = serial(&json!([add, add, [{ "Op": "contains", "Value": 1 }, true]]));
+        assert_is_settled_by_its_commands(&history, "--model set --map-function insert=add", &[0]);
+    }
+}
+
+#[test]
+fn a_read_without_a_value_may_have_found_nothing() {
+    let (put, get) = (json!([{ "Op": "put", "Value": 1 }, null]), json!({ "Op": "get" }));
+    let (found, empty) = (json!([get, { "Value": 1 }]), json!([get, { "Status": "ok" }]));
+    assert_eq!(check(&serial(&json!([empty, put, found])), &["--model=kv"]).0, 0);
+    assert_is_settled_by_its_commands(&serial(&json!([put, found, empty])), "--model kv", &[0, 1]);
+}
+
+#[test]
+fn times_that_contradict_the_order_of_the_file_are_tried_too() {
+    let history = |began: u8| {
+        let mut history = events("read null 2; write 2 2");
+        for (index, time) in [3, 5, began, 9].into_iter().enumerate() {
+            (history[index]["time"], history[index]["process"]) = (time.into(), (index / 2).into());
+        }
+        history
+    };
+    assert_is_settled_by_its_commands(&history(2), "--model register", &[0, 1]);
+    assert_eq!(check(&history(6), &["--model=register"]).0, 1);
+}
+
+#[test]
+fn a_write_that_fails_after_a_read_is_not_blamed_for_it() {
+    let mut history = events("read null 7; write 7 7");
+    history[3]["type"] = "fail".into();
+    let (code, text) = check(&history, &["--model=register"]);
+    assert!(code == 1 && text.contains("--initial 7") && !text.contains("as info"), "{text}");
+}
+
+#[test]
+fn an_indented_line_of_a_log_continues_an_error() {
+    let directory = tempfile::tempdir().unwrap();
+    let log = "0\t:invoke\t:write\t1\n0\t:info\t:write\t1\texpected\n{:type T,\n :value [V]}\n\
+               1\t:invoke\t:read\tnil\n1\t:ok\t:read\t2\n";
+    std::fs::write(directory.path().join("history.txt"), log).unwrap();
+    assert_eq!(tribunal(directory.path(), &["check", "history.txt"]).0, 1);
 }
 
 #[test]

@@ -72,6 +72,9 @@ pub struct Assumptions {
     pub taken_for_initial: Vec<Operation>,
     /// Whether operations have a start and an end, so that all are read before the first event.
     pub has_intervals: bool,
+    /// The indices of the events whose times were raised to follow the order of the file, each with
+    /// its recorded time.
+    pub raised_times: Vec<(usize, u64)>,
     /// A time in an `Input`. If it is an argument, it may explain a violation.
     pub time_in_input: Option<UncheckedField>,
     /// The arguments and results that events have beside their values, by function and name.

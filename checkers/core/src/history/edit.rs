@@ -1,8 +1,11 @@
 //! Changes recorded operations, to check them under another meaning or apart from the others.
 
+use super::assumptions::OtherField;
+use super::jsonl::Reading;
 use super::pairing::Operation;
 use super::rename::IGNORED;
 use super::{Event, EventType, History, Process, Value};
+use rustc_hash::FxHashMap;
 
 impl History {
     /// Changes the invocation of an operation, and its completion if it has one.
@@ -31,7 +34,7 @@ impl History {
         self.nils.sort_unstable();
     }
 
-    /// Replaces the events by `first`, followed by those of `source` at these ascending indices.
+    /// Replaces the events by `first`, followed by those of `source` at these indices.
     /// The symbols have to extend those of `source`.
     #[doc(hidden)]
     pub fn replace_events(&mut self, first: &[Event], source: &Self, indices: &[usize]) {
@@ -47,9 +50,39 @@ impl History {
             }
         }
         self.final_from = source.final_from.map(|from| {
-            (first.len() + indices.partition_point(|index| *index < from as usize)) as u32
+            (first.len() + indices.iter().take_while(|index| **index < from as usize).count())
+                as u32
         });
         self.paired.take();
         self.model.take();
+    }
+}
+
+impl Reading {
+    /// Puts the events into the order of their recorded times, instead of that of the file. Each
+    /// process keeps its own order. Returns how many were out of order.
+    #[doc(hidden)]
+    pub fn sort_by_recorded_times(&mut self) -> usize {
+        let raised = std::mem::take(&mut self.history.assumptions.raised_times);
+        if raised.is_empty() {
+            return 0;
+        }
+        let mut source = self.history.clone();
+        raised.iter().for_each(|&(index, time_ns)| source.events[index].time_ns = time_ns);
+        let mut latest = FxHashMap::default();
+        for event in &mut source.events {
+            let of_process = latest.entry(event.process).or_insert(0);
+            event.time_ns = event.time_ns.max(*of_process);
+            *of_process = event.time_ns;
+        }
+        let mut order = Vec::from_iter(0..source.len());
+        order.sort_by_key(|index| source.events[*index].time_ns);
+        self.history.replace_events(&[], &source, &order);
+        self.lines = order.iter().map(|index| self.line(*index) as u32).collect();
+        let fields = order.iter().enumerate().flat_map(|(index, old)| {
+            source.assumptions.fields_of(*old).iter().map(move |it| OtherField { index, ..*it })
+        });
+        self.history.assumptions.other_fields = fields.collect();
+        raised.len()
     }
 }

@@ -14,6 +14,8 @@ pub const RESULT: &str = "result";
 pub struct FieldPolicy {
     /// Each is `NAME`, or `FUNCTION.NAME`.
     pub ignored: Vec<String>,
+    /// Recorded functions, each with the model's name for it.
+    pub mapped_functions: Vec<(String, String)>,
     /// Whether `Input` and `Output` stay as they are, for a model program.
     pub is_verbatim: bool,
     /// Whether an `Output` that equals its argument may be a result, such as the sum after an add.
@@ -32,6 +34,11 @@ impl FieldPolicy {
             let of_function = pattern.split_once('.').filter(|it| it.0.eq_ignore_ascii_case(f));
             of_function.map_or(&**pattern, |it| it.1).eq_ignore_ascii_case(name)
         })
+    }
+
+    /// The name under which the model will get a function.
+    pub(super) fn mapped<'a>(&'a self, f: &'a str) -> &'a str {
+        self.mapped_functions.iter().find(|(from, _)| from == f).map_or(f, |(_, to)| to)
     }
 
     pub(super) fn remove_ignored(&self, f: &str, value: &mut Json) {

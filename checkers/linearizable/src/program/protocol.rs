@@ -5,9 +5,13 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use serde_json::value::RawValue;
+use std::collections::BTreeMap;
 
 /// How much of a state, an operation or an answer an error quotes, in characters.
 pub(super) const CHARS_MAX: usize = 200;
+
+/// An operation in words has to fit into a line of the evidence with its result.
+const WORDS_CHARS_MAX: usize = 145;
 
 /// No further operation is added to a request for steps of this size, since most may be wasted.
 const STEPS_BYTES_MAX: usize = 32 << 10;
@@ -118,15 +122,38 @@ pub(super) fn in_words(operation: &str) -> String {
     else {
         return operation.to_owned();
     };
+    let is_long =
+        words.len() + value.get().len() + key.get().len() + result.get().len() > WORDS_CHARS_MAX;
+    let text = |part: &RawValue, chars_max| match is_long {
+        true => shortened(part.get(), chars_max),
+        false => part.get().to_owned(),
+    };
     for (prefix, part) in [(" ", value), (" of key ", key)] {
         if part.get() != "null" {
-            words.extend([prefix, part.get()]);
+            words.extend([prefix, &text(part, WORDS_CHARS_MAX / 3)]);
         }
     }
     if outcome == "ok" {
-        words.extend([" -> ", result.get()]);
+        let left = WORDS_CHARS_MAX.saturating_sub(words.chars().count());
+        words.extend([" -> ", &text(result, left)]);
     }
     words
+}
+
+/// Omits the members that Go writes for unused fields, and then the end. Both leave an ellipsis.
+fn shortened(json: &str, chars_max: usize) -> String {
+    let mut text = json.to_owned();
+    let members: BTreeMap<String, &RawValue> = serde_json::from_str(json).unwrap_or_default();
+    let is_used = |value: &RawValue| !matches!(value.get(), "null" | "false" | "\"\"");
+    if text.chars().count() > chars_max && !members.values().all(|it| is_used(it)) {
+        let used = members.into_iter().filter(|(_, value)| is_used(value));
+        let used = used.map(|(name, value)| format!("{}:{value},", Value::from(name)));
+        text = format!("{{{}...}}", String::from_iter(used));
+    }
+    if text.chars().count() > chars_max {
+        text = text.chars().take(chars_max).chain("...".chars()).collect();
+    }
+    text
 }
 
 fn parse<'a, T: Deserialize<'a>>(answer: &'a str) -> Result<T, ModelError> {

@@ -170,6 +170,16 @@ fn a_counterexample_has_the_reason_that_the_program_gives() {
     assert!(text.contains("the model says: the register holds 1"), "{text}");
 }
 
+#[test]
+fn a_long_operation_keeps_its_result_in_words() {
+    let unused = Value::from_iter((0..20).map(|it| (format!("Unused{it}"), Value::Null)));
+    let (mut value, mut result) = (unused.clone(), unused);
+    (value["Text"], result["Version"]) = ("x".repeat(200).into(), 7.into());
+    let op = json!({ "f": "put", "key": null, "value": value, "type": "ok", "result": result });
+    let words = super::protocol::in_words(&op.to_string());
+    assert!(words.ends_with(r#"xxx... -> {"Version":7,...}"#) && words.len() < 160, "{words}");
+}
+
 /// The appends overlap, and took effect in the reverse order of their invocations.
 #[test]
 fn a_revision_in_the_results_is_found_and_tried_first() {

@@ -121,7 +121,8 @@ pub(super) fn failed_write(words: &Words<'_>, case: &Case) -> Option<Operation> 
     }
     let (piece, value) = out_of_nowhere(case)?;
     let key = words.history.events()[piece.op.invoke as usize].key;
-    provenance::failed_write(words.history, key, words.key.values.get(value as usize)?)
+    let value = words.key.values.get(value as usize)?;
+    provenance::failed_write_before(words.history, key, value, piece.op.ret as usize)
 }
 
 fn never_written(words: &Words<'_>, case: &Case) -> Option<String> {

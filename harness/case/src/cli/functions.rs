@@ -1,6 +1,6 @@
 //! The flags of `tribunal check` about the functions and the fields of a history.
 
-use clap::Args;
+use clap::{Args, ValueEnum};
 
 /// They stand beside the released `CheckArgs`, which cannot grow.
 #[derive(Clone, Debug, Default, Args)]
@@ -30,9 +30,18 @@ pub struct FunctionArgs {
     /// declared definite; may be repeated
     #[arg(long, value_name = "TEXT")]
     pub indeterminate_error: Vec<String>,
+    /// What orders the events, where their times contradict their order in the file
+    #[arg(long, value_enum, value_name = "SOURCE", conflicts_with = "stream")]
+    pub event_order: Option<EventOrder>,
     /// For a model program: a JSON pointer to the revision in a result. That order is tried first
     #[arg(long, value_name = "POINTER", value_parser = pointer)]
     pub order: Option<String>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+pub enum EventOrder {
+    File,
+    Time,
 }
 
 impl FunctionArgs {

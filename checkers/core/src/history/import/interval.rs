@@ -141,23 +141,27 @@ fn unused_input_fields(input: &Json, f: &str, used: &Json) -> Vec<UncheckedField
 
 /// A zero is an unused field only where it cannot be a result: it may also be a sum, or say that a
 /// delete has found nothing.
-fn meaningful_zero(f: &str, output: &Json) -> Option<UncheckedField> {
+fn meaningful_zero(f: &str, recorded_f: &str, output: &Json) -> Option<UncheckedField> {
     match output {
         _ if WRITES.contains(&f) => None,
-        Json::Bool(_) | Json::Number(_) => {
-            is_zero(output).then(|| UncheckedField::new("", &format!("{f}.{RESULT}"), output))
-        }
+        Json::Bool(_) | Json::Number(_) => is_zero(output)
+            .then(|| UncheckedField::new("", &format!("{recorded_f}.{RESULT}"), output)),
         Json::Object(fields) if f == "delete" => {
             let (name, value) = fields.iter().find(|it| is_presence(it.0) && !it.1.is_null())?;
-            Some(UncheckedField::new("", &format!("{f}.{name}"), value))
+            Some(UncheckedField::new("", &format!("{recorded_f}.{name}"), value))
         }
         _ => None,
     }
 }
 
+/// The member of an `Output` that holds its result, or else all of it.
+fn result_in(output: &Json) -> &Json {
+    field(output, VALUE).or_else(|| field(output, &["result"])).unwrap_or(output)
+}
+
 /// Whether an `Output` says no more than how its operation has ended.
 fn is_status(output: &Json) -> bool {
-    let result = field(output, VALUE).or_else(|| field(output, &["result"])).unwrap_or(output);
+    let result = result_in(output);
     result.is_boolean() || result.is_string() || result.is_null()
 }
 
@@ -202,7 +206,7 @@ impl Recorded<'_> {
         if !self.value.is_null() {
             asked.value = self.value.clone();
         }
-        let (f, argument) = (asked.f.as_deref(), &asked.value);
+        let (f, argument) = (asked.f.as_deref().map(|f| policy.mapped(f)), &asked.value);
         if argument.is_null()
             && f.is_some_and(|f| WRITES.contains(&f))
             && let Some(name) = unknown_input_field(&self.input)
@@ -261,16 +265,16 @@ impl Recorded<'_> {
                 && has_returned
                 && !is_echo
                 && !policy.ignores(name, RESULT);
-            is_dropped.then(|| meaningful_zero(f?, &output))?
+            is_dropped.then(|| meaningful_zero(f?, asked.f.as_deref()?, &output))?
         }));
         let may_report_change = policy.is_accounted_later
-            && output == true
+            && *result_in(&output) == true
             && f.is_some_and(|f| MEMBERSHIP_UPDATES.contains(&f));
         if drops_argument && (self.input.is_object() || asked.value == self.value) {
             asked.value = Json::Null;
         }
         if !has_result {
-            outcome.value = if may_report_change { output } else { asked.value.clone() };
+            outcome.value = if may_report_change { true.into() } else { asked.value.clone() };
         }
         Ok((asked, outcome))
     }
@@ -364,7 +368,7 @@ pub(super) fn piece_of_interval(draft: &mut Draft, rules: &mut Rules) -> Fallibl
         false => [argument.to_string(), outcome.value.to_string()],
     };
     rules.assumptions.has_intervals = true;
-    let f = f.as_deref();
+    let (f, recorded_f) = (f.as_deref().map(|f| rules.fields.mapped(f)), f.as_deref());
     let kind = draft.kind.map_or(outcome.kind, |kind| kind.is);
     if f.is_some_and(|f| f != "cas" && !READS.contains(&f)) {
         rules.assumptions.has_acknowledged_write |= kind == EventType::Ok;
@@ -389,7 +393,7 @@ pub(super) fn piece_of_interval(draft: &mut Draft, rules: &mut Rules) -> Fallibl
         place,
         kind,
         process: client(draft, &parsed(extra.client.as_ref()), rules)?,
-        f: f.map(|f| rules.symbols.intern(f)),
+        f: recorded_f.map(|f| rules.symbols.intern(f)),
         key: draft.key.or_else(|| key.map(|key| rules.symbols.intern(&key))),
         node: draft.node,
         error: error.map(|(_, error)| error).or(stated_error),

@@ -264,6 +264,10 @@ fn message(line: &[u8]) -> Option<usize> {
 pub(super) fn begins(text: &[u8]) -> bool {
     let Some(end) = text.iter().position(u8::is_ascii_whitespace) else { return false };
     let (process, rest) = (&text[..end], text[end..].trim_ascii_start());
+    // An indented line continues an error.
+    if process.is_empty() {
+        return false;
+    }
     if process.iter().all(u8::is_ascii_digit) || process == b":nemesis" {
         return rest.starts_with(b":");
     }

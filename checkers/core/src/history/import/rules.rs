@@ -207,8 +207,9 @@ impl Rules {
                 break;
             }
             self.untimed += usize::from(!lines.timed);
-            self.raised += usize::from(back_ns > 0);
-            self.raised_most_ns = self.raised_most_ns.max(back_ns);
+            if back_ns > 0 {
+                self.note_raised_time(back_ns);
+            }
             self.time_ns = event.time_ns;
             self.count += 1;
             events.push(event);
@@ -299,9 +300,16 @@ impl Rules {
             );
             return Err(Fault::wrong(place, problem));
         }
+        self.note_raised_time(back_ns);
+        Ok(self.time_ns)
+    }
+
+    fn note_raised_time(&mut self, back_ns: u64) {
         self.raised += 1;
         self.raised_most_ns = self.raised_most_ns.max(back_ns);
-        Ok(self.time_ns)
+        if self.fields.is_accounted_later {
+            self.assumptions.raised_times.push((self.count, self.time_ns - back_ns));
+        }
     }
 
     fn function(&mut self, draft: &Draft, kind: EventType) -> Fallible<Symbol> {
