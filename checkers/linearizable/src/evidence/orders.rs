@@ -127,14 +127,15 @@ fn explore(slots: &[Slot], initials: &[StateId], step: &mut Step<'_>) -> Vec<Nod
     let roots = initials.iter().map(|&state| node(&mut nodes, 0, state, true, None));
     let mut stack: Vec<usize> = roots.collect();
     stack.reverse();
+    let (mut moves, mut after) = (Vec::new(), Vec::new());
     while let Some(at) = stack.pop() {
         if nodes[at].next.is_some() || nodes.len() > CONFIGURATIONS_MAX {
             continue;
         }
         let (placed, state) = (nodes[at].placed, nodes[at].state);
-        let moves = moves(slots, placed, state, step);
+        list_moves(slots, (placed, state), step, &mut after, &mut moves);
         let next: Vec<usize> = moves
-            .into_iter()
+            .drain(..)
             .map(|(op, state)| {
                 let certain = slots[op].ret != NEVER;
                 node(&mut nodes, placed | 1 << op, state, certain, Some((at, op)))
@@ -146,35 +147,33 @@ fn explore(slots: &[Slot], initials: &[StateId], step: &mut Step<'_>) -> Vec<Nod
     nodes
 }
 
-/// Whether everything that certainly happened is placed.
-pub(super) fn is_complete(slots: &[Slot], placed: u64) -> bool {
-    slots.iter().enumerate().all(|(at, slot)| placed >> at & 1 == 1 || slot.ret == NEVER)
-}
-
-/// What may come next, and the state after it.
-pub(super) fn moves(
+/// Replaces `moves` by what may come next, and the state after it. `after` is only a buffer.
+pub(super) fn list_moves(
     slots: &[Slot],
-    placed: u64,
-    state: StateId,
+    (placed, state): (u64, StateId),
     step: &mut Step<'_>,
-) -> Vec<(usize, StateId)> {
-    let mut moves: Vec<(usize, StateId)> = Vec::new();
-    let mut after = Vec::new();
+    after: &mut Vec<StateId>,
+    moves: &mut Vec<(usize, StateId)>,
+) {
+    moves.clear();
     for op in eligible(slots, placed) {
-        step(op, state, &mut after);
+        after.clear();
+        step(op, state, after);
         if slots[op].observes_only && slots[op].ret != NEVER && !after.is_empty() {
-            return vec![(op, state)];
+            moves.clear();
+            return moves.push((op, state));
         }
-        moves.extend(after.drain(..).map(|state| (op, state)));
+        moves.extend(after.iter().map(|state| (op, *state)));
     }
-    moves
 }
 
 /// The operations not placed that began before the first return among them.
 fn eligible(slots: &[Slot], placed: u64) -> impl Iterator<Item = usize> + '_ {
-    let open = move |at: &usize| placed >> at & 1 == 0;
-    let bound = (0..slots.len()).filter(open).map(|at| slots[at].ret).min().unwrap_or(NEVER);
-    (0..slots.len()).filter(move |at| open(at) && slots[*at].invoke < bound)
+    let bits = std::iter::successors(Some(!placed), |rest| Some(rest & rest.wrapping_sub(1)));
+    let open = bits.map(|rest| rest.trailing_zeros() as usize);
+    let open = open.take_while(|at| *at < slots.len().min(OPS_MAX));
+    let bound = open.clone().map(|at| slots[at].ret).min().unwrap_or(NEVER);
+    open.filter(move |at| slots[*at].invoke < bound)
 }
 
 /// The nodes behind which nothing that certainly happened can follow, not even with the help of

@@ -1,5 +1,6 @@
 //! Whether a few operations have an order: depth-first, remembering what was tried.
 
+use super::super::engine::NEVER;
 use super::super::numbers::StateId;
 use super::orders::{self, Slot, Step};
 use rustc_hash::FxHashSet;
@@ -18,8 +19,11 @@ pub(super) fn has_order(
     }
     let mut seen: FxHashSet<(u64, StateId)> = FxHashSet::default();
     let mut stack: Vec<(u64, StateId)> = initials.iter().map(|state| (0, *state)).collect();
+    let required = (0..).zip(slots).filter(|(_, slot)| slot.ret != NEVER);
+    let required = required.fold(0_u64, |all, (at, _)| all | 1 << at);
+    let (mut moves, mut after) = (Vec::new(), Vec::new());
     while let Some((placed, state)) = stack.pop() {
-        if orders::is_complete(slots, placed) {
+        if placed & required == required {
             return (Some(true), seen.len() as u64);
         }
         if seen.len() >= CONFIGURATIONS_MAX {
@@ -28,8 +32,10 @@ pub(super) fn has_order(
         if !seen.insert((placed, state)) {
             continue;
         }
-        let moves = orders::moves(slots, placed, state, step);
-        stack.extend(moves.into_iter().rev().map(|(op, state)| (placed | 1 << op, state)));
+        orders::list_moves(slots, (placed, state), step, &mut after, &mut moves);
+        // An indeterminate operation that changes nothing is better kept for later.
+        let useful = moves.iter().filter(|(op, next)| *next != state || slots[*op].ret != NEVER);
+        stack.extend(useful.rev().map(|(op, next)| (placed | 1 << op, *next)));
     }
     (Some(false), seen.len() as u64)
 }

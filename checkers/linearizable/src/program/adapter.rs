@@ -6,7 +6,7 @@ use crate::calls;
 use crate::intern::Interner;
 use crate::model::{Call, Misfit, Model, Part, Timed};
 use checkers_core::budget::Budget;
-use checkers_core::history::{Datum, EventType, History};
+use checkers_core::history::{Datum, EventType, History, pairing};
 use checkers_core::words::quoted;
 use rayon::prelude::*;
 use rustc_hash::FxHashMap;
@@ -14,6 +14,8 @@ use serde_json::Value;
 use std::sync::{Arc, MutexGuard, OnceLock, PoisonError};
 
 const OPERATIONS_PER_REQUEST: usize = 256;
+/// So many are written as JSON at once, on all cores.
+const OPERATIONS_PER_BATCH: usize = 8192;
 /// A transition with its targets, in tables that may be half empty.
 const TRANSITION_BYTES: u64 = 128;
 
@@ -122,16 +124,23 @@ impl Adapter<'_> {
 
     /// The operations that the program gets, in the order of their invocations.
     pub(super) fn read_operations(&self, history: &History) -> Vec<Timed<Op>> {
-        let mut cache = self.cache();
-        let read = |&op| {
-            let id = cache.intern(&operations::to_json(history, op, &self.greeting)?);
+        let to_json = |&op| Some((op, operations::to_json(history, op, &self.greeting)?));
+        let texts = history.operations().chunks(OPERATIONS_PER_BATCH).flat_map(|batch| {
+            batch
+                .par_iter()
+                .with_min_len(OPERATIONS_PER_REQUEST)
+                .filter_map(to_json)
+                .collect::<Vec<_>>()
+        });
+        let read = |(op, json): (pairing::Operation, String)| {
+            let id = self.cache().intern(&json);
             let is_read_only =
                 self.program.declared.read_only.iter().any(|f| f == history.text(op.f()));
             let is_indeterminate = op.outcome(history) == EventType::Info;
             let Timed { invoke, ret, info, .. } = calls::time(history, op);
-            Some(Timed { op: Op { id, is_read_only, is_indeterminate }, invoke, ret, info })
+            Timed { op: Op { id, is_read_only, is_indeterminate }, invoke, ret, info }
         };
-        history.operations().iter().filter_map(read).collect()
+        texts.map(read).collect()
     }
 
     /// Splits the operations by their independent keys, and then by the partition keys and the
@@ -193,13 +202,13 @@ impl Adapter<'_> {
         })
     }
 
-    fn ask(&self, state: TextId, op: Op) -> Result<Box<[TextId]>, ModelError> {
+    fn ask(&self, state: TextId, op: Op, next: &mut Vec<TextId>) -> Result<(), ModelError> {
         if self.budget.stopped() {
             return Err(ModelError::OutOfTime);
         }
         let (before, text) = (self.text(state), self.text(op.id));
         let answer = protocol::step(&*self.program.transport, &before, &text)?;
-        self.cache().add(state, op, answer, self.budget).map(Box::from)
+        self.cache().add(state, op, answer, self.budget).map(|targets| next.extend(targets))
     }
 
     pub(super) fn is_cached(&self, state: TextId, op: Op) -> bool {
@@ -263,22 +272,26 @@ impl Model for Adapter<'_> {
             }
             return;
         }
-        let known = self.cache().transitions.get(&(*state, op.id)).cloned();
-        match known.map(Ok).or_else(|| self.failure.get().is_none().then(|| self.ask(*state, *op)))
-        {
+        let first = next.len();
+        let known = self.cache().transitions.get(&(*state, op.id)).map(|it| next.extend(it));
+        if known.is_none() {
+            if self.failure.get().is_some() {
+                return;
+            }
+            if let Err(error) = self.ask(*state, *op, next) {
+                return self.fail_at(*state, op.id, error);
+            }
+        }
+        match next[first..].iter().find(|it| *it != state) {
             // The program has described the same operation in two ways.
-            Some(Ok(targets)) if op.is_read_only && targets.iter().any(|it| it != state) => {
+            Some(_) if op.is_read_only => {
+                next.truncate(first);
                 self.fail_at(*state, op.id, ModelError::Nondeterministic);
             }
-            Some(Ok(targets)) => {
-                if let Some(changed) = targets.iter().find(|it| *it != state) {
-                    let _ = self.changed_state.set(*changed);
-                } else if targets.is_empty() && !op.is_indeterminate {
-                    let _ = self.has_rejected.set(());
-                }
-                next.extend(targets);
+            Some(changed) => _ = self.changed_state.get_or_init(|| *changed),
+            None if next.len() == first && !op.is_indeterminate => {
+                self.has_rejected.get_or_init(|| ());
             }
-            Some(Err(error)) => self.fail_at(*state, op.id, error),
             None => {}
         }
     }
