@@ -67,21 +67,31 @@ pub(super) fn read<M: Model>(
     Ok(Calls { parts: reader.parts, indeterminate })
 }
 
-/// Reads the operations of one key, for a model whose parts are its keys.
+/// Reads the operations of one key, for a model whose parts are its keys. `shortcut` reads the
+/// acknowledged operations that need no [`Call`], from the function, the argument and the result.
 pub(super) fn read_key<M: Model>(
     history: &History,
     model: &M,
     semantics: &Semantics,
     key: Option<&Datum>,
     operations: &[Operation],
+    shortcut: impl Fn(&str, Value, Value) -> Option<M::Op>,
 ) -> Result<Part<M::Op>, Unfit> {
     let mut ops = Vec::with_capacity(operations.len());
     let batches = operations.chunks(PREFETCHED_OPERATIONS);
     for &operation in batches.inspect(|batch| prefetch(history, batch)).flatten() {
-        let call = call(history, operation, key);
-        let op = model
-            .read(&call)
-            .map_err(|misfit| complaint(operation.invoke_index(), call.f, &misfit))?;
+        let (f, value) =
+            (history.text(operation.f()), |index: usize| history.events()[index].value);
+        let acknowledged =
+            operation.complete_index().filter(|_| operation.outcome(history) == EventType::Ok);
+        let op = match acknowledged
+            .and_then(|index| shortcut(f, value(operation.invoke_index()), value(index)))
+        {
+            None => model
+                .read(&call(history, operation, key))
+                .map_err(|misfit| complaint(operation.invoke_index(), f, &misfit))?,
+            op => op,
+        };
         let Timed { invoke, ret, info, .. } = time(history, operation);
         if ret != NEVER || semantics.open != Open::NeverHappened {
             ops.extend(op.map(|op| Timed { op, invoke, ret, info }));

@@ -7,12 +7,14 @@ use checkers_core::history::assumptions::Assumptions;
 use checkers_core::history::fields::{ARGUMENT, FieldPolicy, RESULT, UncheckedField};
 use checkers_core::history::import::{is_acknowledgement, is_metadata};
 use checkers_core::history::jsonl::Reading;
+use checkers_core::history::pairing::Operation;
 use checkers_core::history::{Event, EventType, History, Symbols, Value};
 use checkers_core::verdict::Verdict;
 use checkers_linearizable::Object;
 use checkers_transactions::Kind;
 use harness_config::exit::Failure;
 use harness_run::verdict::judge::Question;
+use rayon::prelude::*;
 use serde_json::Value as Json;
 use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet};
@@ -31,6 +33,8 @@ enum Use {
 
 /// So many fields are named in a refusal.
 const NAMES_MAX: usize = 32;
+
+const OPERATIONS_PER_JOB: usize = 2048;
 
 const TOKEN: Use = Use::Members(&["token", "fence"]);
 const UPDATE: [Use; 2] = [Use::All, Use::Nothing];
@@ -146,7 +150,19 @@ impl<'a> FieldCheck<'a> {
         if is_invalid {
             refuse_time_in_input(&history.assumptions, task.file)?;
         }
-        for op in history.operations() {
+        let has_unchecked = |op: &Operation| {
+            let completion = op.complete_index().map(|index| &history.events()[index]);
+            let invoke = &history.events()[op.invoke_index()];
+            self.unchecked(invoke, completion, &history.symbols).iter().any(|it| !it.is_empty())
+        };
+        // Nearly all histories have none, which all cores can find out together.
+        let batches = history.operations().par_chunks(OPERATIONS_PER_JOB);
+        let first = batches.position_first(|batch| {
+            load_events_in_order(history, batch);
+            batch.iter().any(has_unchecked)
+        });
+        let Some(first) = first else { return Ok(()) };
+        for op in &history.operations()[first * OPERATIONS_PER_JOB..] {
             let (invoke, complete) = (op.invoke_index(), op.complete_index());
             let completion = complete.map(|index| &history.events()[index]);
             let [argument, result] =
@@ -248,6 +264,13 @@ impl<'a> FieldCheck<'a> {
             }
         }
     }
+}
+
+/// Completions come in no order that the processor could predict, so each would miss its cache.
+fn load_events_in_order(history: &History, operations: &[Operation]) {
+    let [first, last] =
+        [operations[0], operations[operations.len() - 1]].map(|it| it.invoke_index());
+    std::hint::black_box(history.events()[first..last].iter().fold(0, |all, it| all ^ it.time_ns));
 }
 
 /// One message for all of them, each with its first line.

@@ -19,16 +19,22 @@ pub enum Datum {
 impl Datum {
     /// Reads the canonical form of a JSON value; text that is no JSON stands for itself.
     pub fn from_json_text(text: &str) -> Self {
-        let is_plain = |byte| (byte >= b' ') & (byte != b'"') & (byte != b'\\');
-        if let Some(inside) = text.strip_prefix('"').and_then(|rest| rest.strip_suffix('"'))
-            && inside.bytes().fold(true, |all, byte| all & is_plain(byte))
-        {
+        if let Some(inside) = Self::plain_string(text) {
             return Self::Json(Box::new(inside.into()));
         }
         match serde_json::from_str(text) {
             Ok(json) => Self::from_json(json),
             Err(_) => Self::Json(Box::new(serde_json::Value::String(text.to_owned()))),
         }
+    }
+
+    /// The contents of a JSON string that has no escapes.
+    #[doc(hidden)]
+    #[inline]
+    pub fn plain_string(json: &str) -> Option<&str> {
+        let is_plain = |byte| (byte >= b' ') & (byte != b'"') & (byte != b'\\');
+        let inside = json.strip_prefix('"')?.strip_suffix('"')?;
+        inside.bytes().fold(true, |all, byte| all & is_plain(byte)).then_some(inside)
     }
 
     /// The canonical form of a JSON value: what fits a small shape takes it.

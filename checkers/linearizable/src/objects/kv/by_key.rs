@@ -3,7 +3,7 @@
 //! The values of a key are decoded, checked and freed while they are in the processor's cache. Only
 //! the keys that the monitor does not find legal are kept, for the search and the evidence.
 
-use super::{Kv, KvOp};
+use super::{Content, Kv, KvOp};
 use crate::calls::{self, Unfit};
 use crate::engine::{Found, Outcome};
 use crate::model::{Model, Part};
@@ -12,7 +12,7 @@ use crate::semantics::Semantics;
 use crate::{Question, at_sight, conclude, frontier};
 use checkers_core::budget::Budget;
 use checkers_core::history::pairing::Operation;
-use checkers_core::history::{Datum, EventType, History, Symbol};
+use checkers_core::history::{Datum, EventType, History, Symbol, Value};
 use checkers_core::verdict::{Judgement, Verdict};
 use rayon::prelude::*;
 use rustc_hash::FxHashMap;
@@ -56,7 +56,9 @@ fn monitor_keys(
     budget: &Budget<'_>,
 ) -> Result<Vec<Key>, Unfit> {
     let monitor = |(key, operations): (Option<Datum>, Vec<Operation>)| {
-        let mut part = calls::read_key(history, kv, semantics, key.as_ref(), &operations)?;
+        let shortcut = |f: &str, argument, result| read_plain(history, f, argument, result);
+        let mut part =
+            calls::read_key(history, kv, semantics, key.as_ref(), &operations, shortcut)?;
         let Some(first_invoke) = part.ops.first().map(|op| op.invoke) else { return Ok(None) };
         let optional = part.ops.iter().filter(|op| op.is_optional()).count();
         let required = part.ops.len() - optional;
@@ -77,6 +79,21 @@ fn monitor_keys(
     let mut keys = Vec::from_iter(results.into_iter().flatten().flatten());
     keys.sort_unstable_by_key(|key| key.first_invoke);
     if keys.is_empty() { Err(Unfit::Nothing) } else { Ok(keys) }
+}
+
+/// Most values are strings without escapes. These are copied once, and echoes are not decoded.
+fn read_plain(history: &History, f: &str, argument: Value, result: Value) -> Option<KvOp> {
+    let content = |value| {
+        let Value::Interned(symbol) = value else { return None };
+        let text = Datum::plain_string(history.text(symbol)).filter(|text| !text.is_empty())?;
+        Some(Content::Text(text.into()))
+    };
+    match f {
+        "get" | "read" => content(result).map(KvOp::Get),
+        "put" | "write" => content(argument).map(KvOp::Put),
+        "append" => Some(KvOp::Append(history.datum(argument))),
+        _ => None,
+    }
 }
 
 /// The operations of each key. Several symbols may spell one key.
@@ -113,7 +130,7 @@ mod tests {
         let f =
             prop_oneof![30 => select(&["get", "put", "append", "delete"][..]), 1 => Just("cas")];
         let key = prop::option::of(select(&["1", r#""a""#, r#""\u0061""#][..]));
-        let value = select(&["null", r#""a""#, r#""b""#, r#""ab""#, r#"["a","b"]"#][..]);
+        let value = select(&["null", r#""a""#, r#""b""#, r#""ab""#, r#""""#, r#"["a","b"]"#][..]);
         let step = (0..3_usize, f, key, value, select(&[Ok, Ok, Ok, Fail, Info][..]));
         prop::collection::vec(step, 0..30).prop_map(|steps| {
             let (mut history, mut open) = (History::new(), [None; 3]);

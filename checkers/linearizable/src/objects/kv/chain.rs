@@ -26,6 +26,7 @@ use super::super::super::register::{self, Effect};
 use super::{Content, Kv, KvOp, shown, text_of};
 use checkers_core::history::Datum;
 use rustc_hash::FxHashMap;
+use std::collections::hash_map::Entry;
 
 /// Bytes compared to take values apart, at most.
 const COMPARED_BYTES_MAX: u64 = 1 << 32;
@@ -46,18 +47,24 @@ pub(super) enum Chain {
     Unfit(String),
 }
 
+/// For a place in a text: in how many ways the rest is pieces, and the append and length of one.
+type Split = (u8, u32, u32);
+
 /// Pieces and what was put, for taking values apart.
 struct Builder<'a> {
     kv: &'a Kv,
     part: &'a Part<KvOp>,
     /// What was put, and nil if keys begin so: content to value.
-    bases: FxHashMap<Content, u32>,
+    bases: FxHashMap<&'a Content, u32>,
+    text_bases: FxHashMap<&'a str, u32>,
     /// The append of each piece.
     pieces: FxHashMap<&'a Datum, u32>,
     texts: FxHashMap<&'a str, u32>,
+    /// Kept between the values that are taken apart, to spare its allocation.
+    splits: Vec<Split>,
     /// Whether values are lists; else they are texts.
     lists: bool,
-    /// By position: the value that an append makes.
+    /// By position: the value that an update makes.
     made: Vec<u32>,
     /// By position: the value that was there before an append, and who saw that.
     before: Vec<Option<(u32, u32)>>,
@@ -110,7 +117,9 @@ impl<'a> Builder<'a> {
         let mut builder = Self {
             kv,
             part,
-            bases: FxHashMap::from_iter([(kv.initial.clone(), 0)]),
+            bases: FxHashMap::from_iter([(&kv.initial, 0)]),
+            text_bases: FxHashMap::default(),
+            splits: Vec::new(),
             pieces: FxHashMap::default(),
             texts: FxHashMap::default(),
             lists: false,
@@ -127,8 +136,8 @@ impl<'a> Builder<'a> {
         builder.pieces.reserve(count(|op| matches!(op, KvOp::Append(_))));
         for (at, timed) in (0..).zip(&part.ops) {
             match &timed.op {
-                KvOp::Put(content) => builder.base(content),
-                KvOp::Cas(_, to) if !timed.is_optional() => builder.base(to),
+                KvOp::Put(content) => builder.base(at, content),
+                KvOp::Cas(_, to) if !timed.is_optional() => builder.base(at, to),
                 KvOp::Cas(..) => return unfit("an indeterminate cas mixed with appends"),
                 KvOp::Miss(_) => return unfit("a failed cas mixed with appends"),
                 KvOp::Get(_) => {}
@@ -148,7 +157,12 @@ impl<'a> Builder<'a> {
         let texts = builder.pieces.iter().filter_map(|(piece, at)| Some((text_of(piece)?, *at)));
         builder.texts.reserve(builder.pieces.len());
         builder.texts.extend(texts);
-        builder.base_lengths = ascending(builder.bases.keys().map(Content::len));
+        builder.text_bases.reserve(builder.bases.len());
+        builder.text_bases.extend(builder.bases.iter().filter_map(|(base, value)| match base {
+            Content::Text(text) => Some((&**text, *value)),
+            _ => None,
+        }));
+        builder.base_lengths = ascending(builder.bases.keys().map(|base| base.len()));
         builder.piece_lengths = ascending(builder.texts.keys().map(|text| text.len()));
         if builder.piece_lengths.first() == Some(&0) {
             return unfit("an empty append");
@@ -156,11 +170,10 @@ impl<'a> Builder<'a> {
         Ok(builder)
     }
 
-    fn base(&mut self, content: &Content) {
-        if !self.bases.contains_key(content) {
-            self.bases.insert(content.clone(), self.values);
-            self.values += 1;
-        }
+    fn base(&mut self, at: u32, content: &'a Content) {
+        let value = *self.bases.entry(content).or_insert(self.values);
+        self.values += u32::from(value == self.values);
+        self.made[at as usize] = value;
     }
 
     /// Whether values are lists, if no append can meet a value that it does not fit.
@@ -175,14 +188,17 @@ impl<'a> Builder<'a> {
 
     fn chain(mut self) -> Result<Chain, Chain> {
         let part = self.part;
-        let mut found: FxHashMap<&Content, u32> = FxHashMap::default();
-        found.reserve(self.values as usize);
+        let mut known: FxHashMap<&Content, u32> = FxHashMap::default();
+        known.reserve(self.values as usize);
+        let mut found = vec![0; part.ops.len()];
         for (at, timed) in (0..).zip(&part.ops) {
             if let (KvOp::Get(content) | KvOp::Cas(content, _), false) =
                 (&timed.op, timed.is_optional())
-                && !found.contains_key(content)
             {
-                found.insert(content, self.taken_apart(at, content)?);
+                found[at as usize] = match known.entry(content) {
+                    Entry::Occupied(value) => *value.get(),
+                    Entry::Vacant(new) => *new.insert(self.taken_apart(at, content)?),
+                };
             }
         }
         let mut ops = Vec::with_capacity(part.ops.len());
@@ -190,9 +206,9 @@ impl<'a> Builder<'a> {
             let effect = match &timed.op {
                 // Nobody saw what it found; a register drops it.
                 KvOp::Get(_) if timed.is_optional() => Effect::Read(0),
-                KvOp::Get(content) => Effect::Read(found[content]),
-                KvOp::Put(content) => Effect::Write(self.bases[content]),
-                KvOp::Cas(from, to) => Effect::Cas(found[from], self.bases[to]),
+                KvOp::Get(_) => Effect::Read(found[at]),
+                KvOp::Put(_) => Effect::Write(self.made[at]),
+                KvOp::Cas(..) => Effect::Cas(found[at], self.made[at]),
                 KvOp::Append(_) => match self.before[at] {
                     Some((before, _)) => Effect::Cas(before, self.made[at]),
                     None => Effect::Write(self.made[at]),
@@ -208,14 +224,14 @@ impl<'a> Builder<'a> {
     /// The value that an operation found; writes down what stood before each append in it.
     fn taken_apart(&mut self, at: u32, content: &Content) -> Result<u32, Chain> {
         let text = |of: u32| self.kv.op_text(&self.part.ops[of as usize].op);
-        let (base, appends) = match content {
-            Content::Nil | Content::Other(_) => (content.clone(), Vec::new()),
+        let (mut value, appends) = match content {
+            Content::Nil | Content::Other(_) => {
+                (*self.bases.get(content).ok_or_else(|| self.unheard(at))?, Vec::new())
+            }
             Content::Text(text) if !self.lists => self.text_apart(at, text)?,
             Content::List(list) if self.lists => self.list_apart(at, list)?,
             Content::Text(_) | Content::List(_) => return Err(self.unheard(at)),
         };
-        let Some(&value) = self.bases.get(&base) else { return Err(self.unheard(at)) };
-        let mut value = value;
         for &append in &appends {
             let (before, witness) = *self.before[append as usize].get_or_insert((value, at));
             if before != value {
@@ -244,7 +260,7 @@ impl<'a> Builder<'a> {
         Chain::Unfit(format!("{} can be produced in several ways", shown(content)))
     }
 
-    fn list_apart(&self, at: u32, list: &[Datum]) -> Result<(Content, Vec<u32>), Chain> {
+    fn list_apart(&self, at: u32, list: &[Datum]) -> Result<(u32, Vec<u32>), Chain> {
         let mut ways = Vec::new();
         let pieces_from =
             list.iter().rposition(|piece| !self.pieces.contains_key(piece)).map_or(0, |at| at + 1);
@@ -252,44 +268,46 @@ impl<'a> Builder<'a> {
             if length >= pieces_from {
                 let base = Content::List(list[..length].into());
                 let bases = if length == 0 { vec![base, Content::Nil] } else { vec![base] };
-                let known = bases.into_iter().filter(|base| self.bases.contains_key(base));
-                ways.extend(known.map(|base| (base, length)));
+                let known = bases.iter().filter_map(|base| self.bases.get(base));
+                ways.extend(known.map(|base| (*base, length)));
             }
         }
         match &ways[..] {
             [] => Err(self.unheard(at)),
             [(base, length)] => {
                 let appends = list[*length..].iter().map(|piece| self.pieces[piece]).collect();
-                Ok((base.clone(), appends))
+                Ok((*base, appends))
             }
             _ => Err(Self::ambiguous("a list")),
         }
     }
 
-    fn text_apart(&mut self, at: u32, text: &str) -> Result<(Content, Vec<u32>), Chain> {
+    fn text_apart(&mut self, at: u32, text: &str) -> Result<(u32, Vec<u32>), Chain> {
         let lengths = self.base_lengths.len() + self.piece_lengths.len();
         self.compared_bytes += (text.len() * lengths) as u64 * 16;
         if self.compared_bytes > COMPARED_BYTES_MAX {
             return Err(Chain::Unfit("the values are too long to decompose".to_owned()));
         }
-        // By place, from the end: in how many ways the rest is pieces, and the piece there.
-        let mut rest: Vec<(u8, u32, usize)> = vec![(0, 0, 0); text.len() + 1];
+        let rest = &mut self.splits;
+        rest.clear();
+        rest.resize(text.len() + 1, (0, 0, 0));
         rest[text.len()].0 = 1;
         for end in (1..=text.len()).rev() {
             let after @ 1.. = rest[end].0 else { continue };
             for &length in self.piece_lengths.iter().take_while(|length| **length <= end) {
                 let from = end - length;
                 if let Some(&append) = text.get(from..end).and_then(|it| self.texts.get(it)) {
-                    rest[from] = ((rest[from].0 + after).min(2), append, length);
+                    rest[from] = ((rest[from].0 + after).min(2), append, length as u32);
                 }
             }
         }
+        let rest = &self.splits;
         let mut ways = 0_u64;
         let mut one = None;
         for &length in &self.base_lengths {
             let Some(start) = text.get(..length).filter(|_| rest[length].0 > 0) else { continue };
-            let bases = [Some(Content::Text(start.into())), (length == 0).then_some(Content::Nil)];
-            for base in bases.into_iter().flatten().filter(|base| self.bases.contains_key(base)) {
+            let nil = (length == 0).then(|| self.bases.get(&Content::Nil)).flatten();
+            for &base in self.text_bases.get(start).into_iter().chain(nil) {
                 ways += u64::from(rest[length].0);
                 one = Some((base, length));
             }
@@ -302,7 +320,7 @@ impl<'a> Builder<'a> {
         while from < text.len() {
             let (_, append, length) = rest[from];
             appends.push(append);
-            from += length;
+            from += length as usize;
         }
         Ok((base, appends))
     }
