@@ -7,7 +7,6 @@ use checkers_core::history::pairing::Operation;
 use checkers_core::history::{Datum, EventType, History, Symbol, Value};
 use rustc_hash::FxHashMap;
 use std::collections::hash_map::Entry;
-use std::hint::black_box;
 
 /// Why a history is none of an object.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -107,13 +106,12 @@ fn prefetch(history: &History, operations: &[Operation]) {
     let indices = operations.iter().flat_map(|operation| {
         [operation.invoke_index(), operation.complete_index().unwrap_or_default()]
     });
-    let events = indices.map(|index| &history.events()[index]);
-    events.clone().for_each(|event| _ = black_box(*event));
-    events.for_each(|event| {
-        if let Value::Interned(symbol) = event.value {
-            black_box(history.text(symbol).bytes().next());
-        }
-    });
+    let mut places = [0; 2 * PREFETCHED_OPERATIONS];
+    for (place, index) in places.iter_mut().zip(indices) {
+        let event = &history.events()[index];
+        *place = (if let Value::Interned(symbol) = event.value { symbol } else { event.f }).place();
+    }
+    history.symbols.prefetch_texts(&mut places);
 }
 
 /// What a model makes of recorded operations, one after another.

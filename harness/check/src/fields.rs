@@ -276,12 +276,12 @@ fn load_events_in_order(history: &History, operations: &[Operation]) {
 /// One message for all of them, each with its first line.
 fn refuse_all(task: &Task<'_>, mut fields: Vec<(usize, UncheckedField)>) -> Result<(), Failure> {
     fields.sort_by_key(|(line, _)| *line);
+    let Some((first_line, _)) = fields.first() else { return Ok(()) };
     let names = Vec::from_iter(fields.iter().map(|(_, field)| field.name())).join(",");
     let command = task.request.command_with(&["--ignore-field".to_owned(), names]);
     match &fields[..] {
-        [] => Ok(()),
         [(line, only)] => Err(task.refusal(*line, format!("{only}\nto ignore it:{command}"))),
-        [(first_line, _), ..] => {
+        _ => {
             let list =
                 fields.iter().map(|(line, it)| format!("\n    line {line}: {}", it.describe()));
             Err(task.refusal(*first_line, format!(

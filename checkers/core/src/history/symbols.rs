@@ -105,6 +105,15 @@ impl Symbols {
         std::hint::black_box(slots.fold(0, |all, hash| all ^ hash));
     }
 
+    /// Loads the texts at these places into the processor's cache, and overwrites the places. No
+    /// branch depends on a text, so the cache misses overlap.
+    #[doc(hidden)]
+    pub fn prefetch_texts(&self, places: &mut [usize]) {
+        places.iter_mut().for_each(|place| *place = self.ends.get(*place).map_or(0, |end| *end));
+        let last_byte = |end: &usize| self.texts.as_bytes().get(end.wrapping_sub(1)).copied();
+        std::hint::black_box(places.iter().filter_map(last_byte).fold(0, |all, byte| all ^ byte));
+    }
+
     /// Forgets every name, and keeps the memory.
     pub(super) fn clear(&mut self) {
         self.texts.clear();
