@@ -59,7 +59,8 @@ def _step_answer(states: Iterator[object]) -> tuple[str, list[Any]]:
     """The answer for one step, and copies of its next states."""
     if not isinstance(states, GeneratorType):
         raise TypeError("step has to yield the next states instead of returning them")
-    texts, copies = [], []
+    texts: list[str] = []
+    copies: list[Any] = []
     while True:
         try:
             text, copy = _state_text(next(states))

@@ -14,15 +14,17 @@ mod scans;
 #[cfg(test)]
 mod tests;
 
-use accesses::AccessesByKey;
+use accesses::{Access, AccessesByKey};
 use checkers_core::budget::Budget;
 use checkers_core::evidence_ops::evidence_at;
-use checkers_core::history::History;
-use checkers_core::ranges::{BATCH, CHECKER};
+use checkers_core::history::pairing::Operation;
+use checkers_core::history::{Datum, EventType, History};
+use checkers_core::ranges::{BATCH, CHECKER, SCAN};
 use checkers_core::verdict::{Evidence, Judgement, OrderEvidence, VIOLATED_FIGURE, Verdict};
 use requests::Requests;
 use scanned::Absences;
 use std::cell::RefCell;
+use std::collections::BTreeMap;
 
 const LINEARIZABLE: &str = "linearizable";
 /// The violation of a scan that contradicts the other operations on a key.
@@ -105,6 +107,34 @@ pub fn check(
     let across =
         with_budget(&|budget| check_across_keys(claims, history, requests, are_valid, budget));
     of_keys.into_iter().chain([across]).collect()
+}
+
+/// Whether some result depends on a write. Otherwise a store that keeps nothing would pass.
+#[doc(hidden)]
+pub fn has_observed_write(history: &History) -> bool {
+    let has_found_something = |op: &Operation| {
+        let result = op.complete_index().map(|index| history.datum(history.events()[index].value));
+        op.outcome(history) == EventType::Ok
+            && ["read", SCAN, "cas"].contains(&history.text(op.f()))
+            && result.is_some_and(|it| it != Datum::Nil && it.to_json() != serde_json::json!([]))
+    };
+    if history.operations().iter().any(has_found_something) {
+        return true;
+    }
+    let Ok(Requests { keys, scans, .. }) = Requests::of(history) else { return true };
+    let first_write = |accesses: &[Access]| {
+        let is_stored = |it: &&Access| it.outcome == EventType::Ok && it.writes.flatten().is_some();
+        accesses.iter().find(is_stored).map(Access::start)
+    };
+    let written =
+        BTreeMap::from_iter(keys.iter().filter_map(|(key, all)| Some((*key, first_write(all)?))));
+    let is_read_later = |(key, start): (&i64, &usize)| {
+        keys[key].iter().any(|it| it.writes.is_none() && it.end() > *start)
+    };
+    written.iter().any(is_read_later)
+        || scans.iter().any(|scan| {
+            written.range(scan.covered()).any(|(_, start)| Some(*start) < scan.op.complete_index())
+        })
 }
 
 /// What each operation does to each key. Nothing for another kind of history, or a huge one.

@@ -16,7 +16,8 @@ use std::ops::Range;
 #[derive(Debug, thiserror::Error)]
 #[error(
     "event {0}: expected a read, write, cas, delete, scan or batch, with keys that are all integers \
-     or all texts"
+     or all texts; a scan takes [from, to] or a map of from, to, limit and reverse, where from is \
+     the lower bound also in reverse, and returns a list of [key, value]"
 )]
 pub(super) struct Unsupported(usize);
 
@@ -35,7 +36,9 @@ impl Scan {
     /// The keys that it has read. If it has reached its limit, it says nothing about the rest.
     pub(super) fn covered(&self) -> Range<i64> {
         let Range { start, end } = self.bounds;
-        let is_full = self.limit.is_some_and(|limit| self.found.len() >= limit);
+        // A key with nil is absent, so it must not take the place of another.
+        let present = self.found.iter().filter(|(_, value)| value.is_some());
+        let is_full = self.limit.is_some_and(|limit| present.count() >= limit);
         let (start, end) = match self.found.last().filter(|_| is_full) {
             Some((last, _)) if self.is_reversed => (start.max(*last), end),
             Some((last, _)) => (start, end.min(last.saturating_add(1))),
@@ -114,13 +117,20 @@ impl Requests {
 
     fn entries(&mut self, list: &Value) -> Option<Vec<Entry>> {
         let entry = |pair: &Value| {
-            let [key, value] = &pair.as_array()?[..] else { return None };
+            let member = |name| {
+                let members = pair.as_object().filter(|members| members.len() == 2)?;
+                members.iter().find(|it| it.0.eq_ignore_ascii_case(name)).map(|it| it.1)
+            };
+            let (key, value) = match pair.as_array().map(Vec::as_slice) {
+                Some([key, value]) => (key, value),
+                _ => (member("key")?, member("value")?),
+            };
             Some((self.numbering.key(key)?, self.numbering.value(value)))
         };
         list.as_array()?.iter().map(entry).collect()
     }
 
-    /// A missing bound leaves the range open. So does an empty text, and a limit of 0 is none,
+    /// A missing bound leaves the range open. So does an empty text, and a limit below 1 is none,
     /// since Go writes those for unset fields.
     fn scan(&mut self, op: Operation, argument: &Value, found: Vec<Entry>) -> Option<Scan> {
         let mut scan =
@@ -135,11 +145,13 @@ impl Requests {
             match &*name.to_ascii_lowercase() {
                 "from" | "start" => scan.bounds.start = self.numbering.key(value)?,
                 "to" | "end" => scan.bounds.end = self.numbering.key(value)?,
-                "limit" => scan.limit = Some(value.as_u64()?.try_into().ok()?).filter(|it| *it > 0),
+                "limit" => scan.limit = value.as_i64()?.try_into().ok().filter(|it| *it > 0),
                 "reverse" => scan.is_reversed = value.as_bool()?,
                 _ => return None,
             }
         }
-        Some(scan)
+        // Such a scan may mean either of its bounds to be the excluded one.
+        (!scan.is_reversed || scan.bounds.start <= scan.bounds.end || scan.found.is_empty())
+            .then_some(scan)
     }
 }

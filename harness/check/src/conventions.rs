@@ -1,7 +1,7 @@
 //! Translates the conventions of other tools into those of the checkers, with a note on each.
 
 use super::task::{Request, Task};
-use super::{functions, keys};
+use super::{functions, keys, reinterpret};
 use checkers::invariants::Invariant;
 use checkers_core::history::import::Remark;
 use checkers_core::history::jsonl::Reading;
@@ -19,6 +19,9 @@ pub(super) fn translate(Request { args, flags, model, .. }: Request<'_>, loaded:
         && let count @ 1.. = history.treat_absent_reads_as_nil()
     {
         notes.push(format!("reads that failed on an absent key are nil reads ({count} in all)"));
+    }
+    if model.has_scans() {
+        reinterpret::move_options_into_scans(history);
     }
     if model.invariant() == Some(Invariant::Bank) && history.key_balances_by_account() {
         notes.push("reads are lists: a balance without an account has that of its position".into());

@@ -1,6 +1,6 @@
 //! `--initial` for the invariants, whose checkers all begin with an empty state.
 
-use super::meanings::set_result;
+use super::reinterpret::set_result;
 use super::task::Request;
 use checkers::invariants::Invariant;
 use checkers_core::history::pairing::Operation;
@@ -80,9 +80,14 @@ pub(super) fn with_initial_operations(
     invariant: Invariant,
     history: &History,
 ) -> Result<Option<History>, Failure> {
-    let (f, values) = match (adding_function(invariant), declared(args)) {
-        (Some(f), Some(Json::Array(elements))) if !elements.is_empty() => (f, elements),
-        (None, Some(first)) if invariant == Invariant::Monotonic => ("read", vec![first]),
+    let values = match (adding_function(invariant), declared(args)) {
+        (Some(f), Some(Json::Array(all))) if !all.is_empty() => {
+            Vec::from_iter(all.into_iter().map(|element| (f, element)))
+        }
+        // An increment may return the value before it.
+        (None, Some(first)) if invariant == Invariant::Monotonic => {
+            vec![("inc", first.as_i64().map(|it| it.saturating_sub(1)).into()), ("read", first)]
+        }
         _ => return Ok(None),
     };
     let key_of = |op: &Operation| history.events()[op.invoke_index()].key;
@@ -98,8 +103,9 @@ pub(super) fn with_initial_operations(
     let unused = (0..).zip(&used).take_while(|(number, it)| number == *it).count();
     let (mut extended, process) = (history.clone(), Process::client(unused as u32));
     let time_ns = history.events().first().map_or(0, |event| event.time_ns);
-    let (is_read, f, mut first) = (f == "read", extended.symbols.intern(f), Vec::new());
-    for value in values {
+    let mut first = Vec::new();
+    for (f, value) in values {
+        let (is_read, f) = (f == "read", extended.symbols.intern(f));
         let value = extended.compact(&Datum::from_json(value));
         for &key in &keys {
             let (kind, node, error) = (EventType::Ok, None, None);
@@ -112,20 +118,31 @@ pub(super) fn with_initial_operations(
     Ok(Some(extended))
 }
 
-/// To the checker of long forks, a key that nobody has written is nil.
+/// To the checker of long forks, a key that nobody has written is nil. A key that really is nil has
+/// lost its value.
 fn show_as_nil(initial: &Json, history: &mut History) -> Vec<String> {
     let mut count = 0;
-    for (op, completion) in acknowledged_reads(history) {
+    for op in history.operations().to_vec() {
+        let Some(completion) = op.complete_index().filter(|_| op.outcome(history) == EventType::Ok)
+        else {
+            continue;
+        };
         let mut steps = history.datum(history.events()[completion].value).to_json();
-        let results = steps.as_array_mut().into_iter().flatten().filter_map(|it| it.get_mut(2));
-        count += results.filter(|result| **result == *initial).map(Json::take).count();
+        let reads = steps.as_array_mut().into_iter().flatten().filter(|step| step[0] == "r");
+        for result in reads.filter_map(|step| step.get_mut(2)) {
+            if result == initial {
+                (*result, count) = (Json::Null, count + 1);
+            } else if result.is_null() {
+                *result = "absent".into();
+            }
+        }
         let result = history.compact(&Datum::from_json(steps));
         set_result(history, op, result);
     }
     vec![format!("reads of the initial value are shown as nil ({count} in all)")]
 }
 
-fn acknowledged_reads(history: &History) -> Vec<(Operation, usize)> {
+fn counter_reads(history: &History) -> Vec<(Operation, usize)> {
     let reads = history.operations().iter().filter(|op| {
         op.outcome(history) == EventType::Ok
             && matches!(history.text(op.f()), "read" | "read-final")
@@ -138,7 +155,7 @@ fn start_counter_at_zero(Request { args, .. }: Request<'_>, history: &mut Histor
     let initial: i64 = args.initial.as_deref().and_then(|it| it.parse().ok()).unwrap_or(0);
     let is_unconstrained = matches!(args.nil_read, Some(NilReadName::Unconstrained));
     let (mut found, mut ignored) = (0, 0);
-    for (op, completion) in acknowledged_reads(history) {
+    for (op, completion) in counter_reads(history) {
         let count = match history.events()[completion].value {
             Value::Int(count) if initial != 0 => count.saturating_sub(initial),
             Value::Nil

@@ -33,6 +33,7 @@ mod pipeline;
 mod print;
 mod program;
 mod question;
+mod reinterpret;
 mod store_text;
 pub mod stored;
 mod stream;

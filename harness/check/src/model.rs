@@ -57,7 +57,8 @@ impl Model {
     }
 
     fn of_workload(args: &CheckArgs, workload: &'static Workload) -> Result<Self, Failure> {
-        unused::refuse(args, None)?;
+        let nil_read = args.nil_read.filter(|_| !workload.properties().has_scans);
+        unused::refuse(&CheckArgs { nil_read, ..args.clone() }, None)?;
         if args.stream || args.consistency.len() > 1 {
             return Err(Failure::Usage(format!(
                 "--model {} supports one consistency model, and no --stream",
@@ -100,6 +101,11 @@ impl Model {
             }
             _ => matches!(self.invariant(), Some(I::Kafka | I::AtomicCommit | I::Broadcast)),
         }
+    }
+
+    /// Whether it needs no key, so that one beside the value may only have routed the request.
+    pub(super) fn has_names_in_values(&self) -> bool {
+        self.ignores_keys() || matches!(self, Self::BuiltIn(Question::Transactions(_)))
     }
 
     /// Whether its reads may have arguments and its updates results, such as offsets.

@@ -11,8 +11,8 @@ use super::model::Model;
 use super::program::Programs;
 use super::task::Task;
 use super::{
-    conventions, independent, initial, invariants, lost_writes, meanings, objects, transactions,
-    workloads,
+    conventions, independent, initial, invariants, lost_writes, meanings, objects, reinterpret,
+    transactions, workloads,
 };
 use checkers_core::history::import::Format;
 use checkers_core::history::jsonl::Reading;
@@ -56,16 +56,13 @@ fn judge_history(
     }
     conventions::translate(task.request, &mut loaded);
     let Loaded { mut reading, mut notes, format } = loaded;
-    notes.extend(meanings::apply_flags(task.request, &mut reading.history));
+    notes.extend(reinterpret::apply_flags(task, &mut reading.history)?);
     notes.extend(initial::translate_reads(task.request, &mut reading.history));
     let lost = lost_writes::count(task.request.model, &reading.history);
 
     let mut check = |reading: &mut Reading| {
         let mut check_part = |part: &mut Reading| check(task, part, format, programs);
-        match task.request.model.ignores_keys() {
-            true => independent::judge_each_key(reading, &mut check_part),
-            false => check_part(reading),
-        }
+        independent::judge_each_key(task.request.model, reading, &mut check_part)
     };
     let mut answer = check(&mut reading)?;
     if answer.verdict.verdict == Verdict::Valid

@@ -7,7 +7,7 @@ use checkers_core::history::fields::FieldPolicy;
 use checkers_core::history::import::Format;
 use checkers_linearizable::Object;
 use harness_case::cli::check::CheckArgs;
-use harness_case::cli::functions::FunctionArgs;
+use harness_case::cli::functions::{EventOrder, FunctionArgs};
 use harness_config::exit::Failure;
 use harness_config::terminal::shell;
 use harness_run::verdict::judge::Spend;
@@ -44,6 +44,14 @@ impl Request<'_> {
             mapped_functions: Vec::from_iter(
                 self.flags.rules().into_iter().filter_map(|(f, to)| Some((f.into(), to?.into()))),
             ),
+            declared: self
+                .flags
+                .key_field
+                .iter()
+                .chain(&self.flags.argument_field)
+                .cloned()
+                .collect(),
+            is_sorted_later: self.flags.event_order == Some(EventOrder::Time),
             is_verbatim: matches!(self.model, Model::Program(_)),
             distrusts_echoes: self.model.object() == Some(Object::Counter)
                 || self.model.invariant() == Some(Invariant::Counter),

@@ -15,9 +15,7 @@ use checkers_linearizable::multi_register::{
 };
 use checkers_linearizable::{Semantics, check_model};
 use checkers_transactions::lattice;
-use checkers_transactions::{
-    Kind, NO_DEPENDENCIES, ReadError, Table, collect, has_acknowledged_read,
-};
+use checkers_transactions::{Kind, ReadError, Table, collect, has_acknowledged_read};
 use harness_config::exit::Failure;
 use harness_run::verdict::judge::{
     HistoryVerdict, Question, Spend, TxnQuestion, judge_transactions, judge_within, merged,
@@ -126,8 +124,7 @@ fn judge_tables(
         },
         || tables.iter().map(|(_, table)| count_lost_in_table(table)).sum(),
     );
-    let vacuous = Verdict::Unknown { why: NO_DEPENDENCIES.to_owned() };
-    let is_vacuous = |it: &HistoryVerdict| it.verdict == vacuous;
+    let is_vacuous = |it: &HistoryVerdict| independent::is_vacuous(&it.verdict);
     let mut all = Vec::from_iter(tested.iter().map(|(key, _)| *key).zip(all));
     if !all.iter().all(|(_, it)| is_vacuous(it)) {
         all.retain(|(_, it)| !is_vacuous(it));

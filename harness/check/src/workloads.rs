@@ -2,13 +2,18 @@
 
 use super::answer::{Answer, doubt};
 use super::task::Task;
+use checkers::ranges::has_observed_write;
 use checkers_core::history::jsonl::Reading;
-use checkers_core::history::{EventType, History};
-use harness_run::verdict::judge::judge_workload;
+use checkers_core::stats::stats;
+use checkers_core::verdict::{Judgement, Verdict};
+use harness_run::verdict::judge::{judge_workload, merged};
 use workloads::catalogue::Workload;
 
-const NO_READ: &str = "vacuous: no read or scan succeeded after a write, so any system would \
+const NO_READ: &str = "vacuous: no read or scan observed a key after it was written, so any system would \
                        pass; record successful reads, such as final reads";
+
+/// What the tables of keys and scans take before any search, as measured on a queue of text keys.
+const RANGES_BYTES_PER_OPERATION: u64 = 400;
 
 pub(super) fn judge(
     task: &Task<'_>,
@@ -17,20 +22,20 @@ pub(super) fn judge(
     reading: &Reading,
 ) -> Answer {
     let history = &reading.history;
-    let mut judged =
-        judge_workload(task.input, history, (workload, claim), task.spend(history.len()));
-    let is_unobserved = workload.properties().has_scans && !is_observed(workload, history);
+    let (spend, has_scans) = (task.spend(history.len()), workload.properties().has_scans);
+    let needed = history.operations().len() as u64 * RANGES_BYTES_PER_OPERATION;
+    if has_scans && needed > spend.bytes_max {
+        let why = format!(
+            "memory limit exceeded: the check needs {} MiB beside the history; raise --mem",
+            needed >> 20
+        );
+        let (checker, claim) = (workload.name.to_owned(), format!("{} claims {claim}", task.input));
+        let verdict = Verdict::Unknown { why };
+        let judgement = Judgement { checker, claim, verdict, figures: Vec::new() };
+        return Answer::new(task.input, Vec::new(), merged(vec![judgement], stats(history)));
+    }
+    let mut judged = judge_workload(task.input, history, (workload, claim), spend);
+    let is_unobserved = has_scans && !has_observed_write(history);
     doubt(&mut judged, is_unobserved.then_some(NO_READ));
     Answer::new(task.input, Vec::new(), judged)
-}
-
-/// Whether a result that depends on the state has followed the beginning of a write.
-fn is_observed(workload: &Workload, history: &History) -> bool {
-    let (operations, function) = (history.operations(), |f| history.text(f));
-    let first_write = operations.iter().find(|op| !workload.looks.contains(&function(op.f())));
-    operations.iter().any(|op| {
-        op.outcome(history) == EventType::Ok
-            && (function(op.f()) == "cas" || workload.looks.contains(&function(op.f())))
-            && first_write.is_some_and(|write| Some(write.invoke_index()) < op.complete_index())
-    })
 }

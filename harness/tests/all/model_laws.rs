@@ -202,8 +202,12 @@ fn check_laws(flags: &[&str], script: &str, [old, new]: [&str; 2]) -> Vec<String
         }
     }
     let files = expected.iter().map(|(file, _)| file.as_str());
-    let arguments =
-        Vec::from_iter(["check", "--json"].into_iter().chain(files).chain(flags.iter().copied()));
+    let arguments = Vec::from_iter(
+        ["check", "--json", "--key-field=key"]
+            .into_iter()
+            .chain(files)
+            .chain(flags.iter().copied()),
+    );
     let (_, output) = tribunal(directory.path(), &arguments);
     let answers = serde_json::Deserializer::from_str(&output).into_iter::<Vec<Value>>().next();
     let answers = answers.and_then(Result::ok).unwrap_or_else(|| panic!("{flags:?}: {output}"));

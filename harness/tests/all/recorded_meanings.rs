@@ -73,6 +73,8 @@ fn true_may_say_that_an_update_has_changed_something() {
         let add = json!([{ "Op": f, "Value": 1 }, output]);
         let history = serial(&json!([add, add, [{ "Op": "contains", "Value": 1 }, true]]));
         assert_is_settled_by_its_commands(&history, "--model set --map-function insert=add", &[0]);
+        let flags = words("--model set --map-function insert=add --ignore-field insert.result");
+        assert_eq!(check(&history, &flags).0, 0);
     }
 }
 
@@ -95,6 +97,12 @@ fn times_that_contradict_the_order_of_the_file_are_tried_too() {
     };
     assert_is_settled_by_its_commands(&history(2), "--model register", &[0, 1]);
     assert_eq!(check(&history(6), &["--model=register"]).0, 1);
+    let mut one_log_after_another = events("write 1 1; read null 1; write 2 2");
+    for (index, second) in [1_u64, 2, 70, 80, 3, 4].into_iter().enumerate() {
+        one_log_after_another[index]["time"] = second.into();
+        one_log_after_another[index]["process"] = (index / 4).into();
+    }
+    assert_is_settled_by_its_commands(&one_log_after_another, "--model register", &[1, 0]);
 }
 
 #[test]
@@ -266,7 +274,9 @@ fn an_initial_value_of_an_invariant_is_expected_and_must_not_be_lost() {
         ("total-queue", "enqueue 1 1; drain null [7,1]", "[7]", "[7,8]"),
         ("fifo-order", "enqueue 1 1; drain null [7,8,1]", "[7,8]", "[8,7]"),
         ("monotonic", "read null 5; write 6 6; read null 6", "5", "6"),
+        ("monotonic", "inc null 5; read null 7", "5", "6"),
         ("long-fork", fork, "9", "8"),
+        ("long-fork", &fork.replace("read", "txn").replace(",9]", ",null]"), "null", "0"),
         ("bank", bank, "[5,5]", "[5,6]"),
     ] {
         for (initial, expected) in [(right, 0), (wrong, 1), ("[", 64)] {
@@ -285,8 +295,93 @@ fn a_topic_under_one_key_knows_no_message_of_another() {
     for (event, key) in history.as_array_mut().unwrap().iter_mut().zip([1, 1, 1, 1, 2, 2]) {
         (event["key"], event["process"]) = (key.into(), key.into());
     }
-    let (code, text) = check(&history, &["--model=kafka"]);
+    assert_is_settled_by_its_commands(&history, "--model kafka", &[1, 0]);
+    let (code, text) = check(&history, &words("--model kafka --key-field key"));
     assert!(code == 1 && text.contains("the key 2") && text.contains("events 4 .. 5"), "{text}");
+}
+
+/// Each operation gets one of these values in the field.
+fn with_field(mut history: Value, name: &str, values: &Value) -> Value {
+    for (event, position) in history.as_array_mut().unwrap().iter_mut().zip(0..) {
+        event[name] = values[position / 2].clone();
+    }
+    history
+}
+
+#[test]
+fn the_key_of_a_transaction_may_only_have_routed_it() {
+    let (append, read) =
+        (r#"txn [["append",0,1]] [["append",0,1]]"#, r#"txn [["r",0,null]] [["r",0,"#);
+    let history = events(&format!("{append}; {read}[1]]]; {read}[]]]"));
+    let routed = with_field(history, "key", &json!([1, 1, 2]));
+    assert_is_settled_by_its_commands(&routed, "--model list-append", &[0, 1]);
+}
+
+#[test]
+fn a_key_can_be_made_of_several_fields_of_any_kind() {
+    let history = || events("write 1 1; write 2 2; write 3 3; read null 1");
+    let both = with_field(
+        with_field(history(), "table", &json!([1, 1, 2, 1])),
+        "row",
+        &json!([1, 2, 1, 1]),
+    );
+    assert_is_settled_by_its_commands(&both, "--model register", &[0, 1]);
+    for (name, values) in
+        [("path", json!([[1], [2], [2], [1]])), ("node", json!(["a", "b", "b", "a"]))]
+    {
+        let flags = ["--model=register", "--key-field", name];
+        assert_eq!(check(&with_field(history(), name, &values), &flags).0, 0, "{name}");
+        assert_eq!(check(&history(), &flags).0, 64);
+    }
+    let put = |table| json!([{ "Op": "put", "Table": table, "Key": "k", "Value": table }, null]);
+    for (found, expected) in [("a", 0), ("b", 1)] {
+        let scan =
+            json!([{ "Op": "scan", "Table": "a", "Key": "" }, [{ "Key": "k", "Value": found }]]);
+        let tables = serial(&json!([put("a"), put("b"), scan]));
+        assert_eq!(check(&tables, &words("--model ranges --key-field Table")).0, expected);
+    }
+}
+
+#[test]
+fn the_command_for_long_or_many_errors_matches_them_all() {
+    let rejected = |error: String| json!([{ "Op": "put", "Value": 2 }, { "Err": error }]);
+    let long = vec![rejected("no ".repeat(50)), rejected("two\nlines".to_owned())];
+    for mut operations in [long, (0..30).map(|id| rejected(format!("conflict {id}"))).collect()] {
+        operations
+            .extend([json!([{ "Op": "get" }, 2]), json!([{ "Op": "put", "Value": 3 }, null])]);
+        assert_is_settled_by_its_commands(&serial(&operations.into()), "--model kv", &[1, 0]);
+    }
+}
+
+#[test]
+fn two_meanings_are_also_tried_together() {
+    let history = serial(&json!([
+        [{ "Op": "put", "Value": 1 }, null],
+        [{ "Op": "get" }, 1],
+        [{ "Op": "delete" }, { "Err": "denied" }],
+        [{ "Op": "get" }, null],
+    ]));
+    // Either strict meaning still leaves the other question.
+    assert_is_settled_by_its_commands(&history, "--model kv", &[64, 0, 0, 64]);
+}
+
+#[test]
+fn ranges_pass_only_on_evidence() {
+    let keyed = |script, keys| with_field(events(script), "key", &keys);
+    for (history, expected) in [
+        (keyed("write 1 1; read null null", json!([1, 2])), 2),
+        (keyed("write 1 1; scan [5,9] []", json!([1, null])), 2),
+        (keyed("write 1 1; delete null null; scan [0,9] []", json!([1, 1, null])), 0),
+        (keyed(r#"write 2 2; scan {"limit":1} [[1,null]]"#, json!([2, null])), 1),
+        (keyed("write 1 1; delete null true; read null 1", json!([1, 2, 1])), 64),
+    ] {
+        assert_eq!(check(&history, &["--model=ranges"]).0, expected, "{history}");
+    }
+    let flat = keyed("write 1 1; write 2 2; scan [0,9] [[1,1]]", json!([1, 2, null]));
+    assert_eq!(
+        check(&with_field(flat, "limit", &json!([null, null, 1])), &["--model=ranges"]).0,
+        0
+    );
 }
 
 #[test]

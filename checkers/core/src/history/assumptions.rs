@@ -68,13 +68,19 @@ pub struct Assumptions {
     pub errors_of_lost_contact: Vec<Symbol>,
     /// The updates whose result `true` was taken for an acknowledgment, and removed.
     pub acknowledged_with_true: Vec<Operation>,
-    /// The reads whose ambiguous nil was taken for the initial value of a counter.
+    /// The reads whose ambiguous nil was taken for the initial value.
     pub taken_for_initial: Vec<Operation>,
     /// Whether operations have a start and an end, so that all are read before the first event.
     pub has_intervals: bool,
     /// The indices of the events whose times were raised to follow the order of the file, each with
     /// its recorded time.
     pub raised_times: Vec<(usize, u64)>,
+    /// Whether the events have indices, which declare their order.
+    pub has_indices: bool,
+    /// Whether the keys come from pairs or from a flag. A plain field `key` may only route requests.
+    pub has_independent_keys: bool,
+    /// The keys that are made of an independent key and an operation's own, with both parts.
+    pub key_parts: rustc_hash::FxHashMap<Symbol, (Symbol, Symbol)>,
     /// A time in an `Input`. If it is an argument, it may explain a violation.
     pub time_in_input: Option<UncheckedField>,
     /// The arguments and results that events have beside their values, by function and name.
@@ -106,6 +112,20 @@ impl Assumptions {
             let (name, value) = (symbols.intern(name), value.map(|it| symbols.intern(it)));
             self.other_fields.push(OtherField { index, name, value });
         }
+    }
+
+    /// The key of an operation that has `own` within the independent key `outer`.
+    pub fn nest_key(
+        &mut self,
+        outer: Symbol,
+        own: Option<Symbol>,
+        symbols: &mut Symbols,
+    ) -> Symbol {
+        self.has_independent_keys = true;
+        let Some(own) = own.filter(|own| *own != outer) else { return outer };
+        let nested = symbols.intern(&format!("[{},{}]", symbols.text(outer), symbols.text(own)));
+        self.key_parts.insert(nested, (outer, own));
+        nested
     }
 
     pub(super) fn note_unchecked(&mut self, line: usize, field: UncheckedField) {

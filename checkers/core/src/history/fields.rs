@@ -16,6 +16,10 @@ pub struct FieldPolicy {
     pub ignored: Vec<String>,
     /// Recorded functions, each with the model's name for it.
     pub mapped_functions: Vec<(String, String)>,
+    /// The fields that the user has declared keys or arguments, in `Input` or beside it.
+    pub declared: Vec<String>,
+    /// Whether the caller sorts the events by their times, which may then go back by any amount.
+    pub is_sorted_later: bool,
     /// Whether `Input` and `Output` stay as they are, for a model program.
     pub is_verbatim: bool,
     /// Whether an `Output` that equals its argument may be a result, such as the sum after an add.
@@ -28,12 +32,17 @@ pub struct FieldPolicy {
 }
 
 impl FieldPolicy {
-    /// Whether the user has asked to ignore a field of this function.
+    /// Whether the user has asked to ignore a field of this function, under either of its names.
     pub fn ignores(&self, f: &str, name: &str) -> bool {
         self.ignored.iter().any(|pattern| {
-            let of_function = pattern.split_once('.').filter(|it| it.0.eq_ignore_ascii_case(f));
+            let is_function = |named| self.mapped(named).eq_ignore_ascii_case(self.mapped(f));
+            let of_function = pattern.split_once('.').filter(|it| is_function(it.0));
             of_function.map_or(&**pattern, |it| it.1).eq_ignore_ascii_case(name)
         })
+    }
+
+    pub(super) fn is_declared(&self, name: &str) -> bool {
+        self.declared.iter().any(|it| it.eq_ignore_ascii_case(name))
     }
 
     /// The name under which the model will get a function.

@@ -82,6 +82,7 @@ impl History {
 
     fn split_values(&mut self) {
         let mut splitter = Splitter::default();
+        self.assumptions.has_independent_keys = true;
         for (index, event) in (0..).zip(&mut self.events) {
             if event.process == Process::NEMESIS {
                 continue;

@@ -91,19 +91,39 @@ pub fn is_acknowledgement(result: &Json) -> bool {
 /// Whether an error says by itself that its client has lost track of the operation. Any other one
 /// may also be a rejection, so a check tries both meanings.
 pub(super) fn reports_lost_contact(error: &str) -> bool {
-    const WORDS: [&str; 9] = [
-        "timeout",
-        "timedout",
-        "deadline",
-        "eof",
-        "connection",
-        "cancel",
-        "unknown",
-        "maybe",
-        "indeterminate",
+    const PHRASES: [&str; 10] = [
+        " timeout ",
+        " timed out ",
+        " timedout ",
+        " etimedout ",
+        " deadline ",
+        " eof ",
+        " connection ",
+        " context canceled ",
+        " maybe ",
+        " indeterminate ",
     ];
-    let error = normalized(error);
-    WORDS.iter().any(|word| error.contains(word))
+    let words = spaced_words(error);
+    PHRASES.iter().any(|phrase| words.contains(phrase))
+        || [" unknown ", " unknown outcome ", " unknown result "]
+            .iter()
+            .any(|it| words.ends_with(it))
+}
+
+/// The words of a text in lower case, each between spaces. `ErrTimedOut` has three.
+fn spaced_words(text: &str) -> String {
+    let characters = Vec::from_iter([' '].into_iter().chain(text.chars()).chain([' ', ' ']));
+    let mut words = String::from(" ");
+    for window in characters.windows(3) {
+        let &[before, character, after] = window else { continue };
+        let begins_word =
+            character.is_uppercase() && (before.is_lowercase() || after.is_lowercase());
+        if (begins_word || !character.is_alphanumeric()) && !words.ends_with(' ') {
+            words.push(' ');
+        }
+        words.extend(character.to_lowercase().filter(|it| it.is_alphanumeric()));
+    }
+    words
 }
 
 /// Whether an error says that the key does not exist.
@@ -345,6 +365,16 @@ mod tests {
         assert_eq!(kind(json!({"ok": false, "value": ""}), Expects::Reading), EventType::Ok);
         assert_eq!(kind(json!({"Unknown": true}), Expects::Reading), EventType::Info);
         assert_eq!(kind(json!(null), Expects::Acknowledgement), EventType::Ok);
+    }
+
+    #[test]
+    fn only_whole_words_report_a_lost_contact() {
+        for error in ["i/o timeout", "ErrTimedOut", "EOFError", "DEADLINE_EXCEEDED", "ErrUnknown"] {
+            assert!(reports_lost_contact(error), "{error}");
+        }
+        for error in ["because of a conflict", "unknown column", "TransactionCanceledException"] {
+            assert!(!reports_lost_contact(error), "{error}");
+        }
     }
 
     #[test]

@@ -33,6 +33,11 @@ const TO: &[&str] = &["to", "new", "newvalue", "value"];
 /// The function whose `Input` holds the bounds of a range.
 const SCAN: &str = "scan";
 
+/// Functions whose arguments are several fields of `Input`.
+const WITH_NAMED_ARGUMENTS: &[&str] = &[SCAN, "transfer"];
+/// The other fields of a scan, which Go also writes for other functions.
+const OF_SCANS: &[&str] = &["start", "end", "limit", "reverse"];
+
 /// Functions that cannot do without a value.
 const WRITES: &[&str] = &["write", "put", "append", "enqueue", "push", "insert"];
 
@@ -72,18 +77,24 @@ impl Asked {
             || Some(Json::from(vec![field(input, FROM)?.clone(), field(input, TO)?.clone()]));
         let value = match (input, f.as_deref()) {
             (Json::Object(_), Some("cas")) => pair().or_else(|| field(input, VALUE).cloned()),
-            (Json::Object(members), Some(SCAN)) => field(input, VALUE).cloned().or_else(|| {
-                let is_function =
-                    |name: &str| FUNCTION.iter().any(|it| it.eq_ignore_ascii_case(name));
-                let bounds = members
-                    .iter()
-                    .filter(|(name, it)| !is_function(name) && !is_metadata(name) && !it.is_null());
-                Some(Json::Object(bounds.map(|(name, it)| (name.clone(), it.clone())).collect()))
-            }),
+            (Json::Object(members), Some(f)) if WITH_NAMED_ARGUMENTS.contains(&f) => {
+                let is_argument = |(name, value): &(&String, &Json)| {
+                    let is_among =
+                        |all: &[&str]| all.iter().any(|it| it.eq_ignore_ascii_case(name));
+                    let is_unset =
+                        value.is_null() || is_zero(value) && [KEY, VALUE].into_iter().any(is_among);
+                    !(is_among(FUNCTION) || is_metadata(name) || is_unset)
+                };
+                let named = members.iter().filter(is_argument);
+                let named = named.map(|(name, it)| (name.to_ascii_lowercase(), it.clone()));
+                let value = field(input, VALUE).filter(|it| !is_zero(it));
+                value.cloned().or_else(|| Some(Json::Object(named.collect())))
+            }
             (Json::Object(_), _) => field(input, VALUE).cloned(),
             _ => Some(input.clone()),
         };
-        let key = field(input, KEY).map(Json::to_string);
+        let key = field(input, KEY).filter(|key| f.as_deref() != Some(SCAN) || !is_zero(key));
+        let key = key.map(Json::to_string);
         Self { f, key, value: value.unwrap_or_default() }
     }
 }
@@ -130,9 +141,9 @@ fn unused_input_fields(input: &Json, f: &str, used: &Json) -> Vec<UncheckedField
         let is_used = is_first_of(FUNCTION)
             || is_first_of(KEY)
             || is_among(VALUE) && used == *value
-            || f == SCAN && used.get(name).is_some()
+            || WITH_NAMED_ARGUMENTS.contains(&f) && used.get(name.to_ascii_lowercase()).is_some()
             || f == "cas" && (is_first_of(FROM) || is_first_of(TO));
-        let is_unset = is_zero(value) && [VALUE, FROM, TO].into_iter().any(is_among);
+        let is_unset = is_zero(value) && [VALUE, FROM, TO, OF_SCANS].into_iter().any(is_among);
         !(is_used || is_unset || value.is_null() || is_metadata(name))
     };
     let unused = input.as_object().into_iter().flatten().filter(is_unused);
@@ -217,6 +228,13 @@ impl Recorded<'_> {
         let expects = match f {
             Some(f) if READS.contains(&f) => Expects::Reading,
             Some("cas") => Expects::Swap,
+            // An independent key with nil has no argument.
+            _ if argument.as_array().is_some_and(|it| it.len() == 2 && it[1].is_null())
+                && f.is_some_and(|f| !WRITES.contains(&f))
+                && result_in(&output).is_array() =>
+            {
+                Expects::Result
+            }
             _ if policy.uses_arguments_and_results && !is_status(&output) => Expects::Result,
             Some(f) if WRITES.contains(&f) || f == "delete" => Expects::Acknowledgement,
             None | Some("txn" | SCAN | "contains" | "count" | "propose" | "learn") => {
@@ -298,7 +316,7 @@ pub(super) fn piece_of_interval(draft: &mut Draft, rules: &mut Rules) -> Fallibl
             Some(end).filter(|&end| end < Moment::from(NEVER_NS) * UNIT)
         }
     };
-    let input = parsed(extra.input.as_ref());
+    let mut input = parsed(extra.input.as_ref());
     let is_verbatim = rules.fields.is_verbatim;
     if draft.f.is_none() && !is_verbatim {
         check_layout(&input).map_err(wrong)?;
@@ -340,6 +358,13 @@ pub(super) fn piece_of_interval(draft: &mut Draft, rules: &mut Rules) -> Fallibl
         if is_verbatim || !is_outcome_field(name) {
             other_fields.push((name.clone(), text.clone()));
         }
+    }
+    if let (Json::Object(fields), false) = (&mut input, is_verbatim) {
+        fields.retain(|name, value| {
+            let is_declared = rules.fields.is_declared(name) && !name.eq_ignore_ascii_case("key");
+            other_fields.extend(is_declared.then(|| (name.clone(), Some(value.to_string()))));
+            !is_declared
+        });
     }
     let owners =
         input.as_object().into_iter().flatten().filter(|it| !is_verbatim && is_owner(it.0));

@@ -424,7 +424,11 @@ impl<R: BufRead> MapEvents<R> {
     /// Nothing for what no model reads, since a collection may be a stack trace in any syntax.
     fn text_of_other_field(&mut self, name: &str, token: Token) -> Fallible<Option<String>> {
         let mut text = String::new();
-        if self.rules.fields.is_verbatim || self.maps != Maps::Events && is_outcome_field(name) {
+        let fields = &self.rules.fields;
+        if fields.is_verbatim
+            || fields.is_declared(name)
+            || self.maps != Maps::Events && is_outcome_field(name)
+        {
             return self.forms.json(token, &mut text).map(|()| Some(text));
         }
         if matches!(token, Token::Number | Token::Keyword | Token::Symbol | Token::Str { .. }) {

@@ -147,7 +147,10 @@ impl Rules {
         let time_ns = self.time(draft)?;
         let f = self.function(draft, kind)?;
         let process = self.process(draft, kind, f)?;
-        let (key, value) = self.key_and_value(draft, kind, process)?;
+        let (mut key, value) = self.key_and_value(draft, kind, process)?;
+        if let Some(outer) = key.filter(|_| self.options.independent || draft.is_independent) {
+            key = Some(self.assumptions.nest_key(outer, draft.key, &mut self.symbols));
+        }
         let Draft { node, error, .. } = *draft;
         let mut event = Event { time_ns, value, process, f, key, node, error, kind };
         if time_ns == NEVER_NS && kind != EventType::Invoke {
@@ -217,6 +220,7 @@ impl Rules {
         let taken = self.count - first;
         if let (Some(index), 1..) = (lines.index, taken) {
             self.index = Some(index + taken as u64 - 1);
+            self.assumptions.has_indices = true;
         }
         taken
     }
@@ -269,6 +273,7 @@ impl Rules {
             return Err(Fault::wrong(place, problem));
         }
         self.index = Some(index);
+        self.assumptions.has_indices = true;
         Ok(())
     }
 
@@ -292,11 +297,11 @@ impl Rules {
         let Some(back_ns) = self.time_ns.checked_sub(time_ns).filter(|&back_ns| back_ns > 0) else {
             return Ok(time_ns);
         };
-        if back_ns > DISORDER_NS_MAX {
+        if back_ns > DISORDER_NS_MAX && !self.fields.is_sorted_later {
             let (seconds, least) = (DISORDER_NS_MAX / 1_000_000_000, self.time_ns);
             let problem = format!(
                 "expected a time at most {seconds} s before {least}, the latest so far, \
-                 found {time_ns}"
+                 found {time_ns}; if the times order the events, pass --event-order time"
             );
             return Err(Fault::wrong(place, problem));
         }
