@@ -269,7 +269,7 @@ impl<'a> FieldCheck<'a> {
 /// Completions come in no order that the processor could predict, so each would miss its cache.
 fn load_events_in_order(history: &History, operations: &[Operation]) {
     let [first, last] =
-        [operations[0], operations[operations.len() - 1]].map(|it| it.invoke_index());
+        [operations[0], operations[operations.len() - 1]].map(Operation::invoke_index);
     std::hint::black_box(history.events()[first..last].iter().fold(0, |all, it| all ^ it.time_ns));
 }
 

@@ -138,7 +138,7 @@ impl<'a> Trial<'a, '_> {
             self.command_with("indeterminate-error", &["*"]),
         );
         let apply = move |it: &mut Reading| {
-            reinterpret::make_errors_definite(&mut it.history, &errors, request.model)
+            reinterpret::make_errors_definite(&mut it.history, &errors, request.model);
         };
         Some(Meaning { apply: Box::new(apply), question })
     }

@@ -53,7 +53,8 @@ impl Programs {
         let (_, model) = self.kept.get_or_insert_with(|| {
             let mut declared = of_run.unwrap_or_default();
             declared.order = task.request.flags.order.clone().or(declared.order);
-            declared.has_independent_keys = args.independent;
+            declared.has_independent_keys =
+                args.independent || !task.request.flags.key_field.is_empty();
             let processes = ModelProcesses::new(words.clone(), Path::new("."), args.budget);
             (run, ProgramModel::new(Box::new(processes), declared))
         });

@@ -211,6 +211,9 @@ fn a_program_gets_other_fields_large_numbers_absent_reads_and_independent_keys()
         let keyed =
             events(&format!("write [1,5] [1,5]; write [2,6] [2,6]; read [1,null] [1,{found}]"));
         assert_eq!(check(&keyed, &[&register, "--independent"]).0, expected);
+        let flat = events(&format!("write 5 5; write 6 6; read null {found}"));
+        let tables = with_field(flat, "table", &json!([1, 2, 1]));
+        assert_eq!(check(&tables, &[&register, "--key-field=table"]).0, expected);
     }
 }
 

@@ -161,6 +161,7 @@ impl Adapter<'_> {
             });
             let key = history.events()[timed.invoke as usize].key;
             let key = key.filter(|_| self.program.declared.has_independent_keys);
+            let key = key.map(|key| history.assumptions.key_parts.get(&key).map_or(key, |it| it.0));
             for (group, op) in of_views.chain([((false, description.partition), timed.op)]) {
                 let number = *numbers.entry((key, group)).or_insert_with_key(|(_, (_, inner))| {
                     let name = part_name(key.map(|key| history.text(key)), inner);
