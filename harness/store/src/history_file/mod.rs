@@ -161,7 +161,12 @@ pub fn open_limited(
         let opened = File::open(path);
         Box::new(opened.map_err(|e| Failure::Usage(format!("{name} cannot be opened: {e}")))?)
     };
-    let raw = Limited::new(raw, limits, "size in memory");
+    // A short file never reaches a look at the limits, and behind them the buffer has to be zeroed.
+    let is_short = |it: std::fs::Metadata| it.is_file() && it.len() < limits::LOOK_BYTES as u64;
+    let raw = match path != Path::new(STANDARD_INPUT) && path.metadata().is_ok_and(is_short) {
+        true => raw,
+        false => Box::new(Limited::new(raw, limits, "size in memory")),
+    };
     let reader = Box::new(BufReader::with_capacity(BUFFER_BYTES, raw));
     let mut reader = unpack::unpacked(reader, BUFFER_BYTES, limits)
         .and_then(|reader| text::plain(reader, BUFFER_BYTES))
