@@ -20,6 +20,7 @@ mod fields;
 mod functions;
 mod independent;
 mod initial;
+mod initial_flag;
 mod input;
 mod invariants;
 mod keys;

@@ -1,6 +1,6 @@
 //! From flags to what is asked of a history.
 
-use super::initial;
+use super::initial_flag;
 use checkers::consistency::Consistency;
 use checkers::invariants::{self, Invariant};
 use checkers_core::history::import::{Format, ImportOptions};
@@ -126,10 +126,10 @@ fn invariant_question(args: &CheckArgs, invariant: Invariant) -> Result<Question
             invariant.name()
         )));
     }
-    initial::validate(args, invariant)?;
+    initial_flag::validate(args, invariant)?;
     let elle: &ElleArgs = &args.elle;
     let options = invariants::Options {
-        total: elle.total_amount.or_else(|| initial::total_of_balances(args)),
+        total: elle.total_amount.or_else(|| initial_flag::total_of_balances(args)),
         negative_balances: elle.allow_negative_balances,
         group_size: elle.group_size,
         linearizable: elle.linearizable,

@@ -1,6 +1,6 @@
 //! Options that the question does not use: refused, with what does use them.
 
-use super::initial;
+use super::initial_flag;
 use checkers::invariants::Invariant;
 use checkers_transactions::Kind;
 use harness_case::cli::check::{CheckArgs, ElleArgs};
@@ -24,7 +24,9 @@ enum By {
 impl By {
     fn uses(self, question: &Question) -> bool {
         match (self, question) {
-            (Self::States, Question::Invariant(invariant, _)) => initial::is_supported(*invariant),
+            (Self::States, Question::Invariant(invariant, _)) => {
+                initial_flag::is_supported(*invariant)
+            }
             (Self::Objects | Self::States | Self::NilReads, Question::Object(_))
             | (Self::NilReads, Question::Invariant(Invariant::Counter, _))
             | (Self::Transactions, Question::Transactions(_)) => true,

@@ -77,7 +77,7 @@ pub struct Assumptions {
     pub raised_times: Vec<(usize, u64)>,
     /// Whether the events have indices, which declare their order.
     pub has_indices: bool,
-    /// Whether the keys come from pairs or from a flag. A plain field `key` may only route requests.
+    /// Whether the keys come from pairs or from a flag. A plain `key` may only route requests.
     pub has_independent_keys: bool,
     /// The keys that are made of an independent key and an operation's own, with both parts.
     pub key_parts: rustc_hash::FxHashMap<Symbol, (Symbol, Symbol)>,

@@ -1,7 +1,7 @@
 //! Asks for the steps that a search will probably need next, many in one request.
 //!
 //! A round trip to the program costs more than most steps, and most operations take effect in the
-//! order in which they return. The answers only fill the cache, so no verdict depends on that guess.
+//! order in which they return. The answers only fill the cache, so no verdict depends on that.
 
 use super::adapter::{Adapter, Op, TextId};
 use crate::model::{Call, Misfit, Model, Part};

@@ -23,8 +23,8 @@ pub struct FunctionArgs {
     /// Treat this field beside the value as the argument of updates that have none
     #[arg(long, value_name = "NAME", conflicts_with = "stream")]
     pub argument_field: Option<String>,
-    /// An error that means that its operation had no effect, where a final `*` matches the rest; may
-    /// be repeated
+    /// An error that means that its operation had no effect, where a final `*` matches the rest;
+    /// may be repeated
     #[arg(long, value_name = "TEXT", conflicts_with = "stream")]
     pub definite_error: Vec<String>,
     /// An error that leaves open whether its operation had an effect, or `*` for all that are not
