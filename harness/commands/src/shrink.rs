@@ -99,7 +99,7 @@ fn shrink_to_finding(
     };
     let listener = Listener { improved: &mut improved, progress };
     let is_minimized =
-        Shrinker::new(runner, original, None, budget, listener).is_some_and(|mut it| it.run());
+        Shrinker::new(runner, original, budget, listener).is_some_and(|mut it| it.run());
     finding.is_minimized = is_minimized;
     finding.write_scenario(path)?;
     let finding = Reported::new(&[&finding], case.target.name);

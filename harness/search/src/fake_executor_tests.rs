@@ -199,9 +199,7 @@ fn shrink_run(original: Observation, fails: impl Fn(&str) -> bool + Sync) -> (Re
         best = Some((recipe.clone(), rate));
     };
     let listener = Listener { improved: &mut improved, progress: &mut |_| {} };
-    assert!(
-        Shrinker::new(&runner, original, None, ShrinkBudget::runs(150), listener).unwrap().run()
-    );
+    assert!(Shrinker::new(&runner, original, ShrinkBudget::runs(150), listener).unwrap().run());
     best.unwrap()
 }
 
@@ -294,7 +292,7 @@ fn verify_after_hunt(seed: u64, [before, after]: [u64; 2]) -> Option<Answer> {
     let listener = Listener { improved: &mut improved, progress: &mut |_| {} };
     // Some hunts run out of time while they measure.
     let budget = ShrinkBudget::runs([25, 50, 400][seed as usize % 3]);
-    Shrinker::new(&runner, original, None, budget, listener)?.run();
+    Shrinker::new(&runner, original, budget, listener)?.run();
     finding.rate.passes_needed()?;
     percent.store(after, Ordering::Relaxed);
     let verifier = Verifier {

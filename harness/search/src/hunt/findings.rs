@@ -37,7 +37,7 @@ impl Search<'_> {
 
     /// Does the further runs that decide which finding a failure belongs to.
     pub(super) fn attribute(&self, finding: &mut Finding, observed: &Observation) {
-        if self.is_in_memory || self.journal().entry_of(finding).is_some() {
+        if !self.policy.follows_up_failures() || self.journal().entry_of(finding).is_some() {
             return;
         } else if observed.case.is_exec() {
             return self.measure_attempt(finding, observed);
@@ -123,7 +123,7 @@ impl Search<'_> {
                 let text = format!("found ({}): {}", new.symptom.check, new.sentence);
                 self.announce(harmless_sentence(&text));
             }
-            if !self.is_in_memory || new.number <= STORED_MAX {
+            if self.policy.has_run_directories() || new.number <= STORED_MAX {
                 self.store_run(new);
                 // No minimization follows that would write its file.
                 let is_final = !new.test().is_empty();
@@ -266,7 +266,7 @@ impl Search<'_> {
         };
         let listener = Listener { improved: &mut improved, progress: &mut |_| {} };
         let budget = ShrinkBudget::runs(SHRINK_RUNS_MAX);
-        let mut shrinker = Shrinker::new(self.runner, original, None, budget, listener)?;
+        let mut shrinker = Shrinker::new(self.runner, original, budget, listener)?;
         shrinker.on_other_symptom = &add_if_unseen;
         shrinker.recipe.admission = self.hunt.strategy.admission();
         shrinker.recipe.admission.profile.clone_from(&self.journal().knowledge.profile);

@@ -1,12 +1,10 @@
 //! The search loop: runs what a strategy proposes, records it, and minimizes the findings.
-//!
-//! Cases that run in memory repeat exactly. They are counted in order of their numbers, so a seed
-//! gives the same hunt on any number of threads, and those lost in a crash simply run again.
 
 mod calibration;
 mod findings;
 mod marking;
 mod outages;
+mod policy;
 mod recheck;
 
 use super::strategies::explore::Exploration;
@@ -32,6 +30,7 @@ use harness_config::terminal::screen::harmless_sentence;
 use harness_run::executor::outcome::CaseOutcome;
 use harness_run::trial::simulated::keep;
 use harness_store::RunDir;
+use policy::Policy;
 use std::path::Path;
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::sync::mpsc::{self, RecvTimeoutError, Sender};
@@ -93,7 +92,7 @@ impl Hunt<'_> {
             hunt: self,
             runner: self.runner,
             news,
-            is_in_memory: journal.subject.build.is_some(),
+            policy: Policy::of(&journal),
             before: (journal.wall_ms, journal.repetitions),
             journal: Mutex::new(journal),
             began: Instant::now(),
@@ -116,7 +115,7 @@ impl Hunt<'_> {
                     search.exchange_corpus(&|_| {});
                     exchanged = Instant::now();
                 }
-                if search.is_in_memory && saved.elapsed() >= SAVE_EVERY {
+                if !search.policy.saves_each_case() && saved.elapsed() >= SAVE_EVERY {
                     search.save(&search.journal());
                     saved = Instant::now();
                 }
@@ -140,7 +139,7 @@ struct Search<'a> {
     runner: &'a Runner<'a>,
     /// Lines for the user, and nothing at the end.
     news: Sender<Option<String>>,
-    is_in_memory: bool,
+    policy: Policy,
     journal: Mutex<Journal>,
     began: Instant,
     /// The time and the repetitions of the hunts that this one resumes.
@@ -167,8 +166,7 @@ impl Search<'_> {
         }
         std::thread::scope(|scope| {
             let threads = [scope.spawn(|| self.recheck_known()), scope.spawn(|| self.search())];
-            // Minimizing would take most of the time of a hunt whose cases take milliseconds.
-            if !self.is_in_memory {
+            if self.policy.follows_up_failures() {
                 self.minimize_findings(&|| {
                     !threads.iter().all(std::thread::ScopedJoinHandle::is_finished)
                 });
@@ -212,7 +210,7 @@ impl Search<'_> {
     /// Removes the runs that a killed hunt has left, and takes over those that failed.
     fn recover_runs(&self) {
         let (mut journal, directory) = (self.journal(), &self.runner.directory);
-        if self.is_in_memory {
+        if !self.policy.has_run_directories() {
             return journal.findings.iter_mut().for_each(|finding| self.store_run(finding));
         }
         let kept = journal.kept_stores();
@@ -285,9 +283,9 @@ impl Search<'_> {
             capacity: &self.runner.capacity,
             purpose: Purpose::Case,
             jobs,
-            is_ordered: self.is_in_memory,
+            is_ordered: self.policy.counts_in_order(),
             is_last: &|(_, observed): &(_, Observation)| {
-                stops && self.is_in_memory && observed.has_failed()
+                stops && self.policy.counts_in_order() && observed.has_failed()
             },
             is_stopped: &|| self.runner.is_stopped(),
         };
@@ -311,7 +309,7 @@ impl Search<'_> {
 
     /// Lets a case go on after a crash, unless others use its nodes, which the first run shows.
     fn continuing(&self, mut case: TestCase) -> TestCase {
-        case.spec.restart_crashed |= !self.is_in_memory
+        case.spec.restart_crashed |= self.policy.follows_up_failures()
             && case.checks().enforces(CRASHES)
             && !self.runner.has_shared_nodes()
             && (case.is_simulated() || self.journal().tally.cases > 0);
@@ -326,7 +324,7 @@ impl Search<'_> {
         let mut journal = self.journal();
         let index = journal.subject.shard.index(position);
         let (seed, known) = (Seed(case_seed(journal.seed, index)), journal.known_causes(position));
-        if !self.is_in_memory {
+        if self.policy.has_run_directories() {
             journal.knowledge.free_bytes = self.runner.free_bytes_per_run();
         }
         journal.knowledge.work_list.shard = Some(journal.subject.shard);
@@ -337,7 +335,7 @@ impl Search<'_> {
         }
         let needs_faults =
             journal.knowledge.profile.as_ref().is_some_and(|it| !it.faults.is_empty());
-        if !self.is_in_memory {
+        if self.policy.saves_each_case() {
             // A resumed hunt must not use the directory of this case again.
             journal.position = journal.position.max(position + 1);
             self.save(&journal);
@@ -423,7 +421,7 @@ impl Search<'_> {
             journal.add_warning(observed.warnings.code_of(text), text);
         }
         self.add_findings(journal, position.unwrap_or(0), findings);
-        if !self.is_in_memory {
+        if self.policy.saves_each_case() {
             self.save(journal);
         }
     }

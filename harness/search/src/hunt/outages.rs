@@ -93,7 +93,9 @@ impl Search<'_> {
 
     /// An exploration confirms an outage in a later round.
     fn has_unconfirmed_outage(&self, observed: &Observation) -> bool {
-        !self.is_in_memory && observed.attempt.is_none() && observed.has_unexplained_outage()
+        self.policy.follows_up_failures()
+            && observed.attempt.is_none()
+            && observed.has_unexplained_outage()
     }
 
     /// Decides what it means if the system did not recover. A failing repetition replaces the case.

@@ -6,30 +6,23 @@
 //!            '------------------------- yes: go on with this one -----'            no: try another
 //! ```
 //!
-//! [`stages`] lists the passes, and [`oracle`] judges their candidates. [`steps`] edits the faults
-//! of processes as a scenario. Where runs repeat exactly, [`passes`] removes single operations,
-//! and in memory it edits faults of any origin as a [`timeline`].
+//! [`exact`] shrinks a case that repeats exactly, down to single operations. [`statistical`] shrinks
+//! a run of processes to a scenario with a rate. Both remove items with [`ddmin`], and run their
+//! candidates through [`trials`].
 
-mod aiming;
 mod ddmin;
 mod done;
 mod edit;
-mod oracle;
-mod passes;
-mod reliability;
-mod search;
-mod stages;
-mod steps;
-mod strength;
+mod exact;
+mod found;
+mod statistical;
 mod timeline;
+mod trials;
 
-pub(crate) use search::Found;
-pub use search::{Listener, Shrinker};
+pub use exact::shrink_in_memory;
+pub(crate) use found::Found;
+pub use statistical::{Listener, Shrinker};
 
-use crate::analysis::observation::Observation;
-use crate::execution::runner::Runner;
-use harness_case::TestCase;
-use harness_config::exit::Failure;
 use std::time::Duration;
 
 /// How much may be tried.
@@ -77,28 +70,4 @@ pub struct Shrunk {
     pub after: Standing,
     /// What was removed, in words, in order.
     pub changes: Vec<String>,
-}
-
-/// Shrinks a simulated case for as long as it fails this check, or the first one that it fails.
-/// [`Failure::Nothing`] means that it does not fail.
-pub fn shrink_in_memory(
-    case: TestCase,
-    check: Option<&str>,
-    budget: ShrinkBudget,
-    cancelled: &(dyn Fn() -> bool + Sync),
-    progress: &mut dyn FnMut(&Standing),
-) -> Result<Shrunk, Failure> {
-    let threads = Some(rayon::current_num_threads());
-    let runner = Runner::new(case.spec.store.clone(), &case.environment, threads, cancelled);
-    let listener = Listener { improved: &mut |_, _, _| {}, progress };
-    let original = Observation::simulate(case, cancelled)?;
-    let mut shrinker = original
-        .and_then(|it| Shrinker::new(&runner, it, check, budget, listener))
-        .ok_or_else(|| {
-            Failure::Nothing("nothing to shrink: a replay does not have the violation".to_owned())
-        })?;
-    let before = shrinker.report_progress();
-    shrinker.run();
-    let after = shrinker.report_progress();
-    Ok(Shrunk { best: shrinker.best, before, after, changes: shrinker.changes })
 }

@@ -1,7 +1,7 @@
 //! The pass that gives faults fewer victims and less strength. A finding then names the least that
 //! provokes it, whichever fault has found it.
 
-use super::search::Shrinker;
+use super::Shrinker;
 use crate::analysis::causes::Effect;
 use crate::analysis::recipe::{Recipe, strength_of};
 use harness_run::verdict::injected::TimedStep;
@@ -26,7 +26,7 @@ impl Shrinker<'_> {
         for position in 0..self.recipe.steps.len() {
             while self.adopt_first(&self.weaker_recipes(position), TRIES).is_some() {}
         }
-        self.needs_more_time |= self.was_cut_short;
+        self.needs_more_time |= self.trials.was_cut_short;
     }
 
     /// Each is one degree weaker in this step: a kill, then a pause, or a single victim.

@@ -1,6 +1,6 @@
 //! Replaces a fault that has hit a file operation by luck with a step that waits for it.
 
-use super::search::Shrinker;
+use super::Shrinker;
 use crate::analysis::recipe::Recipe;
 use checkers_core::sorting::SharedSort;
 use harness_run::verdict::injected::{EVENT_WITHIN_MS_MIN, TimedStep};

@@ -1,6 +1,6 @@
 //! Measures how often a minimized scenario fails, and makes a real one fail more often.
 
-use super::search::{Failing, Mode, Shrinker};
+use super::{Failing, Mode, Shrinker};
 use crate::analysis::recipe::Recipe;
 use crate::findings::rate::Rate;
 use crate::space::admission::fits_on_disk;
@@ -70,7 +70,8 @@ impl Shrinker<'_> {
         recipe.main_ms = self.best_main_ms.max(3000).next_multiple_of(1000);
         let free_bytes = self.runner.free_bytes_per_run();
         let (mut running_ms, mut failed, first_rate) = (0, 0, self.rate);
-        while self.rate.percent() < 75 && recipe.main_ms < RUNNING_MS_MAX && !self.is_over() {
+        while self.rate.percent() < 75 && recipe.main_ms < RUNNING_MS_MAX && !self.trials.is_over()
+        {
             recipe.main_ms = (3 * recipe.main_ms).min(RUNNING_MS_MAX);
             if !recipe.spec().is_ok_and(|case| fits_on_disk(&case.spec, free_bytes)) {
                 break;
@@ -95,7 +96,7 @@ impl Shrinker<'_> {
     }
 
     pub(super) fn measure_rate(&mut self) {
-        self.reserved_runs = 0;
+        self.trials.reserved_runs = 0;
         if self.rate.runs > 0 {
             return self.complete_first_batch();
         }
@@ -108,7 +109,7 @@ impl Shrinker<'_> {
             self.adopt(&repeated, None, Rate::default());
             self.adopt_if_likelier(&repeated, MEASURED_RUNS);
         }
-        self.needs_more_time |= self.rate.runs == 0 && self.out_of_time()();
+        self.needs_more_time |= self.rate.runs == 0 && self.trials.out_of_time()();
     }
 
     fn complete_first_batch(&mut self) {

@@ -1,7 +1,7 @@
 //! Decides whether a scenario still fails. A real run fails only sometimes, so it is repeated. A
 //! simulated one would be the same again, so each try moves its steps a little.
 
-use super::search::{Failing, Mode, Shrinker};
+use super::{Failing, Mode, Shrinker};
 use crate::analysis::recipe::Recipe;
 use crate::findings::rate::Rate;
 

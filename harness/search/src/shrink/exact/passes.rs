@@ -11,10 +11,12 @@
 //! that one. A script asks whom it asks. So the run is made short and quiet while operations are
 //! still drawn, and only what is left is written down and taken apart.
 
-use super::ddmin::{Removals, minimize};
-use super::edit::{self, MS};
-use super::search::{Found, Shrinker, evidence_ends_ns};
-use super::timeline::{self, Window, windows};
+use super::ExactShrinker;
+use crate::analysis::observation::Observation;
+use crate::shrink::ddmin::{Removals, minimize};
+use crate::shrink::edit::{self, MS};
+use crate::shrink::found::{Found, evidence_ends_ns};
+use crate::shrink::timeline::{self, Window, windows};
 use harness_case::{RunPart, ScriptedOp, TestCase};
 use nemesis::scenario::Scenario;
 use std::time::Duration;
@@ -48,13 +50,13 @@ pub(super) const OPERATIONS_GOAL: usize = 10;
 /// Faults likewise.
 pub(super) const FAULTS_GOAL: usize = 3;
 
-impl Shrinker<'_> {
+impl ExactShrinker<'_> {
     /// Fewer operations and clients for a simulated program, or else a lighter load.
-    pub(super) fn reduce_requests(&mut self) {
-        if can_be_scripted(&self.best.case, &self.best.judgement.checker) {
+    pub(in crate::shrink) fn reduce_requests(&mut self) {
+        if can_be_scripted(&self.best().case, &self.best().judgement.checker) {
             self.script();
         }
-        if self.best.case.operations.is_none() {
+        if self.best().case.operations.is_none() {
             self.effort = 3;
             return self.load();
         }
@@ -63,25 +65,25 @@ impl Shrinker<'_> {
     }
 
     pub(super) fn count_less_if_large(&mut self) {
-        if self.best.done.len() > OPERATIONS_GOAL {
+        if self.best().done.len() > OPERATIONS_GOAL {
             self.count_less(|_| true);
         }
     }
 
     /// A shorter main phase, and one that begins later.
     pub(super) fn shorten(&mut self) {
-        while let Some(end_ns) = evidence_ends_ns(&self.best) {
+        while let Some(end_ns) = evidence_ends_ns(self.best()) {
             let end_ms = end_ns.div_ceil(MS) + 1;
-            if end_ms >= time_ms(&self.best.case) {
+            if end_ms >= time_ms(&self.best().case) {
                 break;
             }
-            let case = edit::ends_at(&self.best.case, end_ms);
+            let case = edit::ends_at(&self.best().case, end_ms);
             if self.first_of(&[case]).is_none() {
                 break;
             }
         }
         loop {
-            let case = &self.best.case;
+            let case = &self.best().case;
             let first_ms = windows(case).iter().map(|planned| planned.start_ms).min().unwrap_or(0);
             let leads = LEADS_MS.iter().filter(|lead| **lead < first_ms);
             let mut cases: Vec<TestCase> =
@@ -101,15 +103,15 @@ impl Shrinker<'_> {
 
     /// Gives the faults of scenarios the times and the nodes that they had, so that other passes
     /// can edit them. A case that does not fail like that keeps its scenarios.
-    pub(super) fn fix_fault_times(&mut self) {
-        let mut case = self.best.case.clone();
+    pub(super) fn fix_fault_times(&mut self, original: &Observation) {
+        let mut case = self.best().case.clone();
         // A branch repeats only after exactly the same run.
-        if let Some(history) = &self.original.history
+        if let Some(history) = &original.history
             && case.spec.branch.is_empty()
             && !case.scenarios().is_empty()
         {
             if case.scenarios().iter().any(Scenario::has_end) {
-                case.spec.time = Duration::from_millis(self.original.main_ms.max(1));
+                case.spec.time = Duration::from_millis(original.main_ms.max(1));
             }
             edit::with_only(&case, timeline::injected(&case, history))
                 .and_then(|it| self.first_of(&[it]));
@@ -118,7 +120,7 @@ impl Shrinker<'_> {
 
     /// Fewer faults.
     pub(super) fn faults(&mut self) {
-        minimize(&windows(&self.best.case), |removals: &Removals<'_, Window>| {
+        minimize(&windows(&self.best().case), |removals: &Removals<'_, Window>| {
             self.first(removals.count(), |best, number| {
                 Some(edit::with_windows(&best.case, removals.without(number)))
             })
@@ -130,26 +132,26 @@ impl Shrinker<'_> {
         // Times depend on each other: a correct system may fail if its heartbeats come less often
         // than its elections time out.
         let (times, others): (Vec<&TargetOption>, Vec<_>) =
-            self.best.case.target.options.iter().partition(|it| it.takes == "milliseconds");
+            self.best().case.target.options.iter().partition(|it| it.takes == "milliseconds");
         for group in std::iter::once(&times[..]).chain(others.chunks(1)) {
             let of_group = |option: &String| group.iter().any(|it| sets(option, it.name));
-            if self.best.case.spec.options.iter().any(of_group) {
-                let case = edit::with_args(&self.best.case, |args| {
+            if self.best().case.spec.options.iter().any(of_group) {
+                let case = edit::with_args(&self.best().case, |args| {
                     args.options.retain(|option| !of_group(option));
                 });
                 case.and_then(|case| self.first_of(&[case]));
             }
         }
-        let needed = self.best.case.spec.options.clone();
+        let needed = self.best().case.spec.options.clone();
         self.count_less(|name| needed.iter().any(|option| sets(option, name)));
     }
 
     /// Lower counts until something happens, for the options with these names.
     fn count_less(&mut self, is_wanted: impl Fn(&str) -> bool) {
-        let options = self.best.case.target.options.iter();
+        let options = self.best().case.target.options.iter();
         let options = options.filter(|it| COUNTING_UNITS.contains(&it.takes) && is_wanted(it.name));
         for name in options.map(|it| it.name) {
-            let now = self.best.case.options.iter().rfind(|it| it.0 == name);
+            let now = self.best().case.options.iter().rfind(|it| it.0 == name);
             let now = now.and_then(|(_, value)| value.parse().ok()).unwrap_or(u32::MAX);
             self.with_each(COUNTS.into_iter().filter(|count| *count < now), |args, count| {
                 args.options.retain(|option| !sets(option, name));
@@ -160,8 +162,8 @@ impl Shrinker<'_> {
 
     /// Fewer nodes, of which any may stay.
     pub(super) fn nodes(&mut self) {
-        for fewer in 1..self.best.case.spec.nodes {
-            let subsets = subsets(self.best.case.spec.nodes, fewer);
+        for fewer in 1..self.best().case.spec.nodes {
+            let subsets = subsets(self.best().case.spec.nodes, fewer);
             let tried = self
                 .first(subsets.len(), |best, number| edit::on_nodes(&best.case, &subsets[number]));
             if tried.is_some() {
@@ -172,13 +174,13 @@ impl Shrinker<'_> {
 
     /// Fewer operations a second, on fewer keys, by fewer clients.
     pub(super) fn load(&mut self) {
-        let rate = self.best.case.rate_per_s();
+        let rate = self.best().case.rate_per_s();
         let rates = RATES_PER_S.into_iter().filter(|lower| *lower < rate || rate == 0);
         self.with_each(rates, |args, rate| args.rate = Some(rate));
-        if self.best.case.spec.keys != Some(1) {
+        if self.best().case.spec.keys != Some(1) {
             self.with_each([1], |args, keys| args.keys = Some(keys));
         }
-        let clients = self.best.case.spec.clients;
+        let clients = self.best().case.spec.clients;
         let fewer = CLIENTS.into_iter().filter(|fewer| *fewer < clients);
         self.with_each(fewer, |args, clients| args.clients = clients);
     }
@@ -188,7 +190,7 @@ impl Shrinker<'_> {
         values: impl IntoIterator<Item = u32>,
         set: impl Fn(&mut harness_config::CaseSpec, u32),
     ) {
-        let with = |value| edit::with_args(&self.best.case, |args| set(args, value));
+        let with = |value| edit::with_args(&self.best().case, |args| set(args, value));
         let cases: Vec<TestCase> = values.into_iter().filter_map(with).collect();
         if !cases.is_empty() {
             self.first_of(&cases);
@@ -197,18 +199,18 @@ impl Shrinker<'_> {
 
     /// What was drawn is written down.
     pub(super) fn script(&mut self) {
-        let case = edit::with_operations(&self.best.case, self.best.operations());
+        let case = edit::with_operations(&self.best().case, self.best().operations());
         self.first_of(&[case]);
     }
 
     /// Fewer operations: those of the evidence alone, or of its keys; then one after the other,
     /// those of the evidence last.
     pub(super) fn operations(&mut self) {
-        if self.best.case.operations.is_none() {
+        if self.best().case.operations.is_none() {
             return;
         }
-        let done = &self.best.done;
-        let interface = self.best.case.workload.interface;
+        let done = &self.best().done;
+        let interface = self.best().case.workload.interface;
         let keys_of = |op: &ScriptedOp| interface.keys(op.key, &op.value);
         let keys: Vec<Vec<i64>> =
             done.iter().filter(|done| done.evidence).map(|done| keys_of(&done.op)).collect();
@@ -233,22 +235,22 @@ impl Shrinker<'_> {
             evidence(None),
         ];
         // A user's checker may take a missing final read for lost data.
-        let keeps_reads = self.best.case.workload.properties().has_user_operations;
+        let keeps_reads = self.best().case.workload.properties().has_user_operations;
         let is_fixed = |op: &ScriptedOp| keeps_reads && op.part == RunPart::FinalReads;
         let cases: Vec<TestCase> = fewer
             .into_iter()
             .filter(|operations| operations.len() < done.len() && !keeps_reads)
-            .map(|operations| edit::with_operations(&self.best.case, operations))
+            .map(|operations| edit::with_operations(&self.best().case, operations))
             .collect();
         if !cases.is_empty() {
             self.first_of(&cases);
         }
         // An operation is told by its place in the script as it is now.
-        let mut places: Vec<usize> = (0..self.best.done.len()).collect();
+        let mut places: Vec<usize> = (0..self.best().done.len()).collect();
         let mut now = places.clone();
         let fixed: Vec<usize> =
-            places.extract_if(.., |place| is_fixed(&self.best.done[*place].op)).collect();
-        places.sort_by_key(|place| self.best.done[*place].evidence);
+            places.extract_if(.., |place| is_fixed(&self.best().done[*place].op)).collect();
+        places.sort_by_key(|place| self.best().done[*place].evidence);
         minimize(&places, |removals: &Removals<'_, usize>| {
             let number = self.first(removals.count(), |best, number| {
                 let kept = [removals.without(number), fixed.clone()].concat();
@@ -258,18 +260,18 @@ impl Shrinker<'_> {
             })?;
             let kept = [removals.without(number), fixed.clone()].concat();
             now.retain(|place| kept.contains(place));
-            assert_eq!(now.len(), self.best.done.len(), "all of a script is done");
+            assert_eq!(now.len(), self.best().done.len(), "all of a script is done");
             Some(number)
         });
     }
 
     /// As few clients as can do what is left.
     pub(super) fn clients(&mut self) {
-        if self.best.case.operations.is_none() {
+        if self.best().case.operations.is_none() {
             return;
         }
-        let clients = self.best.case.spec.clients;
-        let fewer = edit::on_few_clients(&self.best.case, &self.best.done);
+        let clients = self.best().case.spec.clients;
+        let fewer = edit::on_few_clients(&self.best().case, &self.best().done);
         if let Some(fewer) = fewer.filter(|case| case.spec.clients < clients) {
             self.first_of(&[fewer]);
         }
@@ -298,13 +300,13 @@ impl Shrinker<'_> {
     /// Replaces each fault by one of its variants, for as long as the case still fails.
     fn replace_each_fault(&mut self, variants: impl Fn(&Window) -> Vec<Window>) {
         let mut place = 0;
-        while let all = windows(&self.best.case)
+        while let all = windows(&self.best().case)
             && place < all.len()
         {
             let with = |variant| {
                 let mut all = all.clone();
                 all[place] = variant;
-                edit::with_windows(&self.best.case, all)
+                edit::with_windows(&self.best().case, all)
             };
             let cases = Vec::from_iter(variants(&all[place]).into_iter().map(with));
             if cases.is_empty() || self.first_of(&cases).is_none() {
@@ -316,16 +318,16 @@ impl Shrinker<'_> {
     /// Less time in which nothing begins or ends.
     pub(super) fn gaps(&mut self) {
         let mut place = 0;
-        let mut moments = moments(&self.best.case);
+        let mut moments = moments(&self.best().case);
         while let Some(pair) = moments.get(place..place + 2) {
             let (from_ms, gap_ms) = (pair[0], pair[1] - pair[0]);
             let shorter = [gap_ms, gap_ms * 3 / 4, gap_ms / 2, gap_ms / 4]
-                .map(|by_ms| edit::earlier(&self.best.case, from_ms, by_ms));
+                .map(|by_ms| edit::earlier(&self.best().case, from_ms, by_ms));
             if gap_ms < GAP_MS || self.first_of(&shorter).is_none() {
                 place += 1;
                 continue;
             }
-            let now = self::moments(&self.best.case);
+            let now = self::moments(&self.best().case);
             // An operation whose thread is not free any earlier stays where it is.
             if now.last() >= moments.last() {
                 place += 1;
@@ -337,11 +339,11 @@ impl Shrinker<'_> {
     /// No waiting before the final reads, and links and disks that always take as long. Nodes that
     /// only have to agree in the end keep the time that they have for it.
     pub(super) fn calm(&mut self) {
-        let case = &self.best.case;
+        let case = &self.best().case;
         let (settle, has_to_wait) = (case.spec.settle, case.claim == EVENTUAL);
         let settles = SETTLES_MS.map(Duration::from_millis).into_iter();
         let shorter = settles.filter(|shorter| *shorter < settle && !has_to_wait);
-        let with = |settle| edit::with_args(&self.best.case, |args| args.settle = settle);
+        let with = |settle| edit::with_args(&self.best().case, |args| args.settle = settle);
         let shorter: Vec<TestCase> = shorter.filter_map(with).collect();
         if !shorter.is_empty() {
             self.first_of(&shorter);
@@ -350,13 +352,13 @@ impl Shrinker<'_> {
             let middle = low + (high - low) / 2;
             (middle, middle)
         };
-        let args = &self.best.case.spec;
+        let args = &self.best().case.spec;
         let (link, sync) = (args.link_delay, args.sync_delay);
         let choices =
             [(constant(link), constant(sync)), (constant(link), sync), (link, constant(sync))];
         let choices = choices.into_iter().filter(|choice| *choice != (link, sync));
         let with = |(link, sync)| {
-            edit::with_args(&self.best.case, |args| {
+            edit::with_args(&self.best().case, |args| {
                 args.link_delay = link;
                 args.sync_delay = sync;
             })
@@ -369,17 +371,17 @@ impl Shrinker<'_> {
 
     /// Numbers that are easy to read.
     pub(super) fn plain(&mut self) {
-        self.reserve_percent = 0;
+        self.oracle.release_reserve();
         for step_ms in [100, 50, 10, 1] {
-            let case = edit::with_round_times(&self.best.case, step_ms);
+            let case = edit::with_round_times(&self.best().case, step_ms);
             if self.first_of(&[case]).is_some() {
                 break;
             }
         }
-        if let Some(case) = edit::with_plain_values(&self.best.case) {
+        if let Some(case) = edit::with_plain_values(&self.best().case) {
             self.first_of(&[case]);
         }
-        if let Some(case) = edit::without_pointless_flags(&self.best.case) {
+        if let Some(case) = edit::without_pointless_flags(&self.best().case) {
             self.first_of(&[case]);
         }
     }

@@ -1,10 +1,10 @@
 //! The passes that make the steps of a scenario few and simple. None of them adds a fault.
 
-use super::ddmin;
 use super::reliability::{MEASURED_RUNS, SCREENED_RUNS};
-use super::search::{Mode, Shrinker};
+use super::{Mode, Shrinker};
 use crate::analysis::recipe::Recipe;
 use crate::findings::rate::Rate;
+use crate::shrink::ddmin;
 use checkers_core::sorting::SharedSort;
 use harness_config::branch::{Branch, LaterFaults};
 use harness_run::verdict::injected::TimedStep;
@@ -50,7 +50,7 @@ impl Shrinker<'_> {
     /// faults near the evidence are tried before the whole case.
     pub(super) fn reproduce(&mut self) {
         if !self.recipe.is_simulated() {
-            self.reserved_runs = MEASURED_RUNS as u32;
+            self.trials.reserved_runs = MEASURED_RUNS as u32;
         }
         let evidence_ms =
             self.original.evidence_ms.iter().max().filter(|_| self.symptom.crash.is_none());
@@ -68,7 +68,11 @@ impl Shrinker<'_> {
         if self.adopt_first(&guesses, 1).is_none() {
             self.adopt_first(&others, 2);
         }
-        if !self.is_reproduced && !self.was_cut_short && !self.is_over() && !whole.is_simulated() {
+        if !self.is_reproduced
+            && !self.trials.was_cut_short
+            && !self.trials.is_over()
+            && !whole.is_simulated()
+        {
             // Its likelier variants have passed too, so the search can use the time better.
             let runs = self.passed.get(&whole.identity()).copied().unwrap_or(0);
             self.adopt(&whole, None, Rate { failed: 0, runs });
@@ -112,7 +116,7 @@ impl Shrinker<'_> {
             let (numbers, candidates): (Vec<_>, Vec<_>) = candidates.into_iter().unzip();
             self.adopt_first(&candidates, 1 + usize::from(is_single)).map(|it| numbers[it])
         });
-        self.needs_more_time = self.was_cut_short;
+        self.needs_more_time = self.trials.was_cut_short;
     }
 
     /// Leaves out each function of the workload that the failure does not need.
@@ -123,7 +127,7 @@ impl Shrinker<'_> {
         let prefix = format!("{}=", workloads::catalogue::WorkloadOption::WITHOUT.name);
         for function in self.best.case.workload.functions {
             let mut omitted = self.best.case.settings().unserved;
-            if omitted.contains(function) || self.is_over() {
+            if omitted.contains(function) || self.trials.is_over() {
                 continue;
             }
             omitted.push(function);
