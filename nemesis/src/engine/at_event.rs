@@ -82,7 +82,7 @@ pub(super) fn arm(cluster: &mut Cluster, step: &EventStep) -> Result<Waiting, St
     let hub = cluster.environment.events().ok_or("events are not watched in this environment")?;
     let mut trigger = Trigger::new(step.event.clone(), watched_nodes(cluster, &step.target));
     (trigger.while_starting, trigger.skipped) = (step.while_starting, step.skipped);
-    trigger.context = step.context;
+    (trigger.context, trigger.anchor) = (step.context, step.anchor.clone());
     let (step, trigger) = (step.clone(), hub.arm(trigger));
     if let Event::Call { .. } = step.event {
         let nodes = watched_nodes(cluster, &step.target);

@@ -200,6 +200,7 @@ fn print_condition(step: &EventStep, roster: &Roster) -> String {
         Some(event.to_owned()),
         (!is_anywhere).then(|| format!("on {}", print_target(&step.target, roster))),
         step.context.map(|context| format!("since {}", context.words())),
+        step.anchor_words(),
         step.while_starting.then(|| "while starting".to_owned()),
         (step.within_ms < u64::MAX).then(|| format!("within {}", seconds(step.within_ms))),
         (step.is_optional && !step.is_in_background).then(|| "or skip".to_owned()),

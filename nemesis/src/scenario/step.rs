@@ -87,6 +87,8 @@ pub struct EventStep {
     pub skipped: u32,
     pub target: Target,
     pub context: Option<Context>,
+    /// The file operation from which each node's events count, in place of a context.
+    pub anchor: Option<Event>,
     pub while_starting: bool,
     pub within_ms: u64,
     /// Whether the scenario goes on if the event does not come.
@@ -423,6 +425,12 @@ impl EventStep {
         self.action == Action::Hold || self.event.can_be_held() && self.hold_ms > STALL_MS
     }
 
+    /// `since create *.log`, if it has an anchor.
+    pub fn anchor_words(&self) -> Option<String> {
+        let anchor = self.anchor.as_ref()?.to_string();
+        Some(format!("since {}", anchor.split_once(' ')?.1))
+    }
+
     /// The step that waits in the background for the next such event of a ready node.
     pub fn new(event: Event, target: Target, action: Action) -> Self {
         Self {
@@ -431,6 +439,7 @@ impl EventStep {
             skipped: 0,
             target,
             context: None,
+            anchor: None,
             while_starting: false,
             within_ms: u64::MAX,
             is_optional: true,

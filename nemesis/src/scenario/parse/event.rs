@@ -1,8 +1,8 @@
 //! The text of a step that waits for an event.
 //!
 //! ```text
-//!   [meanwhile] before|after [3rd] EVENT [on TARGET] [since CONTEXT] [while starting]
-//!       [within DURATION [or skip]]:
+//!   [meanwhile] before|after [3rd] EVENT [on TARGET] [since CONTEXT|OPERATION [PATH]]
+//!       [while starting] [within DURATION [or skip]]:
 //!       [hold DURATION [then]] [FAULT [all] [in PATH] [keeping SURVIVORS] [for DURATION]]
 //! ```
 
@@ -54,7 +54,9 @@ impl<'a> Words<'a> {
             true => self.target()?,
             false => Target::OneOf(self.roster.victims()),
         };
-        let context = self.take(&["since"]).then(|| self.context()).transpose()?;
+        let is_relative = self.take(&["since"]);
+        let anchor = is_relative.then(|| self.anchor()).flatten();
+        let context = (is_relative && anchor.is_none()).then(|| self.context()).transpose()?;
         let while_starting = self.take(&["while"]);
         if while_starting && !self.take(&["starting"]) {
             return Err(self.error(self.peek(), "expected `while starting`"));
@@ -70,6 +72,7 @@ impl<'a> Words<'a> {
             when: Wording(when),
             skipped: skipped.unwrap_or(0),
             context,
+            anchor,
             while_starting,
             within_ms: within_ms.unwrap_or(if is_in_background {
                 u64::MAX
@@ -82,13 +85,25 @@ impl<'a> Words<'a> {
         })
     }
 
+    /// Takes nothing unless a file operation follows.
+    fn anchor(&mut self) -> Option<Event> {
+        let mut operations = FileOperation::ALL.into_iter().chain(FileOperation::ONLY_BEFORE);
+        let operation = operations.find(|it| it.name() == self.peek())?;
+        self.next();
+        Some(operation.last_event(self.optional_path()))
+    }
+
+    fn optional_path(&mut self) -> &'a str {
+        if ["on", "since", "while", "within"].contains(&self.peek()) { "" } else { self.next() }
+    }
+
     fn context(&mut self) -> Parsed<Context> {
         self.take(&["a", "an"]);
         let word = self.next();
         let context =
             Context::ALL.into_iter().find(|it| it.words().split(' ').nth(1) == Some(word));
         context.ok_or_else(|| {
-            self.error(word, "expected `an election`, `a reconnection` or `a restart`")
+            self.error(word, "expected `an election`, `a reconnection`, `a restart` or a file operation")
         })
     }
 
@@ -100,8 +115,7 @@ impl<'a> Words<'a> {
                 let why = format!("`after` is not supported for `{name}`; use `before`");
                 return Err(self.error(moment, why));
             }
-            let has_path = !["on", "since", "while", "within"].contains(&self.peek());
-            let path = if has_path { self.next().to_owned() } else { String::new() };
+            let path = self.optional_path().to_owned();
             return Ok(Event::File { is_after: moment == "after", operation, path });
         }
         let event = match name {

@@ -12,6 +12,9 @@ use std::time::{Duration, Instant};
 /// So many kinds of events are counted. Log lines get only half of them, since they vary most.
 const KINDS_MAX: usize = 1000;
 
+/// So many kinds of file operation are recorded after the first one of each kind.
+const SUCCESSORS_MAX: usize = 10;
+
 /// The events of one cluster.
 #[derive(Debug, Default)]
 pub struct EventHub(Mutex<State>);
@@ -28,6 +31,8 @@ struct State {
     /// The last file operation of each node, and whether the node was starting.
     last_operations: BTreeMap<NodeId, (Event, bool)>,
     hits: BTreeSet<HitOperation>,
+    /// The kinds of file operation whose successors are being collected, each with its node.
+    predecessors: Vec<(NodeId, (Event, bool))>,
     /// The time, if it is simulated.
     virtual_now: Option<Instant>,
 }
@@ -62,6 +67,42 @@ impl State {
         }
     }
 
+    fn count(&mut self, node: NodeId, kind: (Event, bool)) {
+        let (now, is_of_file) = (self.now(), kind.0.is_of_file());
+        if is_of_file {
+            self.add_successor(node, &kind);
+            self.last_operations.insert(node, kind.clone());
+        }
+        if is_of_file && !self.counts.contains_key(&kind) {
+            self.predecessors.push((node, kind.clone()));
+        }
+        self.counts.entry(kind).or_default().add(node, now);
+    }
+
+    fn add_successor(&mut self, node: NodeId, (event, is_starting): &(Event, bool)) {
+        let counts = &mut self.counts;
+        self.predecessors.retain(|(its_node, earlier)| {
+            let Some(seen) = counts.get_mut(earlier).filter(|_| *its_node == node) else {
+                return true;
+            };
+            if earlier.1 != *is_starting || earlier.0 == *event {
+                return false;
+            } else if !seen.successors.contains(event) {
+                seen.successors.push(event.clone());
+            }
+            seen.successors.len() < SUCCESSORS_MAX
+        });
+    }
+
+    /// An anchor lets the count of a trigger begin anew on its node.
+    fn pass_anchor(&mut self, node: NodeId, event: &Event) {
+        for Armed { trigger, countdowns, .. } in self.armed.values_mut() {
+            if trigger.anchor.as_ref().is_some_and(|it| it.matches(event)) {
+                countdowns.insert(node, trigger.skipped);
+            }
+        }
+    }
+
     fn enter_context(&mut self, node: NodeId, context: Context) {
         for armed in self.armed.values_mut().filter(|it| it.trigger.context == Some(context)) {
             let nodes =
@@ -82,10 +123,13 @@ struct Occurrences {
     times: u64,
     bursts: u64,
     burst_began: Option<Instant>,
+    nodes: BTreeSet<NodeId>,
+    successors: Vec<Event>,
 }
 
 impl Occurrences {
-    fn add(&mut self, now: Instant) {
+    fn add(&mut self, node: NodeId, now: Instant) {
+        self.nodes.insert(node);
         self.times += 1;
         if self.burst_began.is_none_or(|began| now - began >= BURST) {
             (self.bursts, self.burst_began) = (self.bursts + 1, Some(now));
@@ -96,7 +140,7 @@ impl Occurrences {
 #[derive(Debug)]
 struct Armed {
     trigger: Trigger,
-    /// For each node that has entered the trigger's context, how many events still pass.
+    /// For each node that has passed the trigger's context or anchor, how many events still pass.
     countdowns: BTreeMap<NodeId, u32>,
     /// It is unparked when the trigger fires, so that it need not poll.
     owner: std::thread::Thread,
@@ -120,12 +164,15 @@ pub struct Trigger {
     /// If it has one, each node's events count only from there.
     #[doc(hidden)]
     pub context: Option<Context>,
+    /// If it has one, each node's events count only from its latest such file operation.
+    #[doc(hidden)]
+    pub anchor: Option<Event>,
 }
 
 impl Trigger {
     /// The next such event of these nodes, once they are ready.
     pub fn new(event: Event, nodes: Vec<NodeId>) -> Self {
-        Self { event, nodes, while_starting: false, skipped: 0, context: None }
+        Self { event, nodes, while_starting: false, skipped: 0, context: None, anchor: None }
     }
 }
 
@@ -142,6 +189,14 @@ pub struct EventCount {
     /// The same, with those within 200 ms counted once.
     #[serde(default)]
     pub bursts: u64,
+    /// The nodes that had it. It is empty in the runs of earlier releases.
+    #[serde(default)]
+    #[doc(hidden)]
+    pub nodes: Vec<NodeId>,
+    /// The kinds of file operation that followed its first occurrence, in order and as text.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[doc(hidden)]
+    pub successors: Vec<String>,
 }
 
 /// A kind of file operation that a fault has hit without waiting for it.
@@ -296,18 +351,19 @@ impl EventHub {
         if let Some(key) = masked.map(|masked| (masked, is_starting))
             && (state.counts.len() < kinds_max || state.counts.contains_key(&key))
         {
-            state.last_operations.extend(event.is_of_file().then(|| (node, key.clone())));
-            state.counts.entry(key).or_default().add(now);
+            state.count(node, key);
         }
+        state.pass_anchor(node, event);
         let has_fired = state.armed.values().any(|armed| armed.fired_on == Some(node));
         if has_fired || is_dying {
             return None;
         }
         let armed = state.armed.values_mut().find_map(|armed| {
-            let Trigger { event: pattern, nodes, while_starting, skipped, context } =
+            let Trigger { event: pattern, nodes, while_starting, skipped, context, anchor } =
                 &mut armed.trigger;
+            let is_relative = context.is_some() || anchor.is_some();
             let skipped =
-                if context.is_some() { armed.countdowns.get_mut(&node)? } else { skipped };
+                if is_relative { armed.countdowns.get_mut(&node)? } else { skipped };
             let is_meant = armed.fired_on.is_none()
                 && *while_starting == is_starting
                 && nodes.contains(&node)
@@ -345,6 +401,8 @@ impl EventHub {
             while_starting: *while_starting,
             times: seen.times,
             bursts: seen.bursts,
+            nodes: seen.nodes.iter().copied().collect(),
+            successors: seen.successors.iter().map(Event::to_string).collect(),
         };
         self.state().counts.iter().map(count).collect()
     }
@@ -496,6 +554,33 @@ mod tests {
             hub.node_is_ready(n1);
             assert_eq!([n2, n1, n1].map(fires), [false, false, true], "{context:?}");
         }
+    }
+
+    #[test]
+    fn an_anchor_restarts_the_count_on_its_own_node() {
+        let (hub, [n1, n2]) = (Arc::new(EventHub::default()), [0, 1].map(NodeId));
+        [n1, n2].into_iter().for_each(|node| hub.node_is_ready(node));
+        let create = FileOperation::Create.last_event("wal");
+        let trigger = Trigger::new(write("wal"), vec![n1, n2]);
+        let _armed = hub.arm(Trigger { skipped: 1, anchor: Some(create.clone()), ..trigger });
+        let fires = |node| hub.observe_held(node, &write("wal"), Some(7)).is_some();
+        assert_eq!([n1, n1, n1].map(fires), [false; 3]);
+        hub.observe(n1, &create);
+        assert_eq!([n1, n2, n2].map(fires), [false; 3]);
+        hub.observe(n1, &create);
+        assert_eq!([n1, n1].map(fires), [false, true]);
+    }
+
+    #[test]
+    fn a_count_has_its_nodes_and_the_operations_that_followed_on_the_same_node() {
+        let (hub, [n1, n2]) = (EventHub::default(), [0, 1].map(NodeId));
+        [n1, n2].into_iter().for_each(|node| hub.node_is_ready(node));
+        for (node, path) in [(n1, "k"), (n2, "x"), (n1, "z"), (n1, "y"), (n1, "k"), (n1, "x")] {
+            hub.observe(node, &write(path));
+        }
+        let counts = hub.counts();
+        assert_eq!(counts[0].successors, ["before write z", "before write y"]);
+        assert_eq!([&counts[0].nodes[..], &counts[1].nodes], [&[n1][..], &[n1, n2]]);
     }
 
     #[test]

@@ -81,6 +81,12 @@ impl FileOperation {
     #[doc(hidden)]
     pub const ONLY_BEFORE: [Self; 4] = [Self::Read, Self::Open, Self::Create, Self::Allocate];
 
+    /// The last event of this operation on a file, from which a trigger can count.
+    #[doc(hidden)]
+    pub fn last_event(self, path: &str) -> Event {
+        Event::File { is_after: Self::ALL.contains(&self), operation: self, path: path.to_owned() }
+    }
+
     /// Its name in scenarios.
     pub fn name(self) -> &'static str {
         match self {
