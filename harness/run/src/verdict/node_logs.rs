@@ -11,7 +11,10 @@ use targets_core::vec_map::VecMap;
 use targets_linux::cluster::without_stamp;
 
 /// So much of the end of a log is searched for the cause of a crash.
-const TAIL_BYTES: u64 = 256 << 10;
+const TAIL_BYTES: u64 = 16 << 20;
+
+/// The same for a log in memory. Stored simulations replay only with this size.
+const TEXT_TAIL_BYTES: usize = 256 << 10;
 
 /// So many of its last lines are quoted.
 const TAIL_LINES: usize = 3;
@@ -81,7 +84,7 @@ fn abbreviate_directory(log: &str, directory: &Path) -> String {
 }
 
 fn tail_of(log: &str, start: usize) -> &str {
-    &log[log.floor_char_boundary(log.len().saturating_sub(TAIL_BYTES as usize).max(start))..]
+    &log[log.floor_char_boundary(log.len().saturating_sub(TEXT_TAIL_BYTES).max(start))..]
 }
 
 /// Reads nothing before `position`, unless the log was rotated, and moves that to the end.
@@ -158,6 +161,15 @@ mod tests {
         let trace = "runtime.gopanic(0x1)\n\t/go/panic.go:9\n".repeat(50);
         let lines = excerpt(&format!("serving\npanic: nil map\n\n{trace}"), true);
         assert_eq!((lines.len(), lines[0].as_str()), (4, "panic: nil map"));
+    }
+
+    #[test]
+    fn the_cause_of_a_crash_is_quoted_before_a_dump_of_a_megabyte() {
+        let nodes = tempfile::tempdir().unwrap();
+        let log = format!("assertion failed: x\n{}", "0123456789abcdef\n".repeat(60_000));
+        std::fs::create_dir(nodes.path().join("n1")).unwrap();
+        std::fs::write(nodes.path().join("n1/stderr.log"), log).unwrap();
+        assert_eq!(CrashLogs::default().read(nodes.path(), NodeId(0))[0], "assertion failed: x");
     }
 
     #[test]

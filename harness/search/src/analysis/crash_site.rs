@@ -1,5 +1,7 @@
 //! Where a node has failed, from its log: the message, and the top of the stack.
 
+use checkers_core::history::model::adapter::reports_hang_up;
+use harness_config::checks::Checks;
 use harness_run::verdict::crash_reports::{CrashReport, Located, ReportReader};
 use harness_run::verdict::node_logs::logs_of;
 use harness_run::verdict::report_page::StoredContext;
@@ -110,6 +112,24 @@ impl NodeLog {
     pub(crate) fn report_with(&self, quoted: &str, later_failures: usize) -> Option<&CrashReport> {
         let at = &self.position_of(quoted, later_failures)?;
         self.reports.iter().find(|([first, last], _)| (first..=last).contains(&at)).map(|it| &it.1)
+    }
+
+    /// The first report of a failure in this time. Later ones may only follow from it, as when a
+    /// destructor finds a poisoned lock.
+    /// A report that the checks tolerate would give unrelated crashes one signature.
+    pub(crate) fn first_failure_in(
+        &self,
+        span_ns: &RangeInclusive<u64>,
+        checks: &Checks,
+    ) -> Option<&CrashReport> {
+        let is_ignored =
+            |line: &String| checks.ignored_panics.iter().any(|it| it.is_match(line.as_bytes()));
+        let is_failure = |it: &&CrashReport| {
+            it.kind.is_some() && !it.lines.iter().any(is_ignored) && !reports_hang_up(&it.lines)
+        };
+        let is_in_span = |at: usize| self.times_ns[at].is_some_and(|ns| span_ns.contains(&ns));
+        let reports = self.reports.iter().filter(|([first, _], _)| is_in_span(*first));
+        reports.map(|it| &it.1).find(is_failure)
     }
 
     /// The messages of one of its reports and of the exceptions that are chained to it, without
@@ -262,6 +282,21 @@ mod tests {
                 NodeLog::parse(&format!("panic: other\nmain.f()\n{log}\npanic: other"), None, 0);
             let name = log.name_of(log.report_with(quoted, 0).unwrap());
             assert!(name.contains("CAUSE") && !name.contains("other"), "{name}");
+        }
+    }
+
+    #[test]
+    fn the_first_failure_of_a_span_is_not_an_earlier_or_a_later_one() {
+        let panics = [(1, "old"), (5, "first"), (5, "in a destructor")].map(|(second, message)| {
+            let stamp = format!("1970-01-01T00:00:0{second}.000000Z");
+            format!("{stamp} thread 'a' panicked at a.rs:1:1:\n{stamp} {message}\n")
+        });
+        let log = NodeLog::parse(&panics.concat(), Some(0), 0);
+        for (ignored, expected) in [("other", "first"), ("first", "destructor")] {
+            let setting = format!("ignore-panic={ignored}").parse().unwrap();
+            let checks = super::Checks::new(&[setting], true).unwrap();
+            let report = log.first_failure_in(&(4_000_000_000..=6_000_000_000), &checks).unwrap();
+            assert!(log.name_of(report).ends_with(expected), "{report:?}");
         }
     }
 

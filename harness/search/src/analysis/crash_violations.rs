@@ -9,6 +9,7 @@ use checkers_core::history::History;
 use checkers_core::history::model::{Exit, FaultSpan, ProcessExit};
 use checkers_core::history::notes::{NOTE_DELAY_NS, Phase};
 use checkers_core::verdict::EvidenceOp;
+use harness_run::verdict::crash_reports::CrashReport;
 use harness_run::verdict::run_checks;
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
@@ -42,7 +43,7 @@ impl Observation {
         // The power failure of a crash state is healed once the node is ready.
         let has_failed_recovery = self.case.spec.crash_states.is_some()
             && history.model().faults.last().is_some_and(|it| it.heal().is_none());
-        let (mut logs, mut all) = (BTreeMap::new(), Vec::new());
+        let (mut logs, mut all, checks) = (BTreeMap::new(), Vec::new(), self.case.checks());
         for mut crash in crashes {
             let op = &crash.ops[0];
             let name = op.node.clone().unwrap_or_default();
@@ -54,8 +55,11 @@ impl Observation {
             let of_node = Vec::from_iter(failures.iter().filter(|it| it.node == name));
             let own = of_node.iter().position(|it| it.index == op.invoke_index);
             let cause = own.or_else(|| last_failed_start(history, op, &of_node));
+            let exit = cause.and_then(|at| of_node[at].exit);
+            let first =
+                exit.and_then(|it| log.first_failure_in(&final_span_ns(history, it), &checks));
             let (mut signature, former_name) = match cause {
-                Some(at) => site_of(history, &of_node, at, log),
+                Some(at) => site_of(history, &of_node, at, log, first),
                 None => {
                     let name = (op.f == LOG_MATCH_NOTE).then(|| mask_line(&op.text));
                     (Signature::new(Anomaly::Crash, name.as_deref()), name)
@@ -68,6 +72,7 @@ impl Observation {
                 Some(_) => {
                     is_last
                         && signature.exit.is_some()
+                        && !has_served_after_crash(history, &name, &of_node)
                         && (has_failed_recovery || stays_down(history, &name))
                 }
             };
@@ -77,10 +82,22 @@ impl Observation {
             if let (None, Some(at)) = (own, cause) {
                 crash.sentence += &format!("; from its log: {}", of_node[at].log.join(" | "));
             }
+            if let Some((report, at)) = first.zip(cause)
+                && report.lines.iter().all(|line| !of_node[at].log.contains(line))
+            {
+                crash.sentence += &format!("; its first report: {}", report.lines.join(" | "));
+            }
             all.push((Violation::new(CRASHES, signature, crash), Some(message)));
         }
         all
     }
+}
+
+/// Whether the process of a node's last exit had served, although an earlier one had exited too.
+fn has_served_after_crash(history: &History, name: &str, failures: &[&Incident<'_>]) -> bool {
+    let mut exits = failures.iter().rev().filter(|it| it.exit.is_some()).map(|it| it.index);
+    let (Some(last), Some(previous)) = (exits.next(), exits.next()) else { return false };
+    last_response(history, name, last) > Some(previous)
 }
 
 /// The first fault, or the start of the load if a node failed without one.
@@ -97,6 +114,7 @@ fn site_of(
     failures: &[&Incident<'_>],
     at: usize,
     log: &NodeLog,
+    first: Option<&CrashReport>,
 ) -> (Signature, Option<String>) {
     let Incident { exit, log: lines, .. } = failures[at];
     let count = |among: &[&Incident<'_>], line: &str| {
@@ -112,7 +130,8 @@ fn site_of(
     let of_panic = || lines.last().filter(|_| exit.is_none()).map(|line| (*line, mask_line(line)));
     let (line, former_name) = crash_site::message(&lines, was_signalled).or_else(of_panic).unzip();
     let mut reports = lines.iter().filter_map(|line| report_with(line));
-    let report = reports.find(|it| it.kind.is_some()).or_else(|| report_with(line?));
+    let report =
+        first.or_else(|| reports.find(|it| it.kind.is_some())).or_else(|| report_with(line?));
     let frames = report.iter().flat_map(|it| &it.frames);
     let mut signature = Signature {
         anomaly: Anomaly::Crash,

@@ -103,7 +103,10 @@ impl<'a> Words<'a> {
         let context =
             Context::ALL.into_iter().find(|it| it.words().split(' ').nth(1) == Some(word));
         context.ok_or_else(|| {
-            self.error(word, "expected `an election`, `a reconnection`, `a restart` or a file operation")
+            self.error(
+                word,
+                "expected `an election`, `a reconnection`, `a restart` or a file operation",
+            )
         })
     }
 

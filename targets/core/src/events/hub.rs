@@ -362,8 +362,7 @@ impl EventHub {
             let Trigger { event: pattern, nodes, while_starting, skipped, context, anchor } =
                 &mut armed.trigger;
             let is_relative = context.is_some() || anchor.is_some();
-            let skipped =
-                if is_relative { armed.countdowns.get_mut(&node)? } else { skipped };
+            let skipped = if is_relative { armed.countdowns.get_mut(&node)? } else { skipped };
             let is_meant = armed.fired_on.is_none()
                 && *while_starting == is_starting
                 && nodes.contains(&node)
