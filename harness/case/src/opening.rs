@@ -50,11 +50,20 @@ impl TestCase {
         self.spec.opening && !self.opening_faults().is_empty() && self.opening().is_empty()
     }
 
-    /// A class that `--faults` does not select is left out, and a power failure counts as a kill.
     fn opening_faults(&self) -> Vec<(&'static Entry, Fault)> {
+        let has_class = |class| self.faults.iter().any(|entry| entry.class == class);
+        self.opening_faults_among(&has_class, self.finds_leader())
+    }
+
+    /// The faults of the opening that have these classes. A power failure counts as a kill.
+    #[doc(hidden)]
+    pub fn opening_faults_among(
+        &self,
+        has_class: &dyn Fn(Class) -> bool,
+        has_leader: bool,
+    ) -> Vec<(&'static Entry, Fault)> {
         let roster = self.roster().without_spare_members();
         let victims = roster.victims();
-        let has_class = |class| self.faults.iter().any(|entry| entry.class == class);
         let allowed = |name: &str| {
             let entry = catalogue::fault(name)?;
             let mut excluded = self.spec.faults.iter().filter_map(|it| it.strip_prefix('-'));
@@ -78,7 +87,7 @@ impl TestCase {
             |names: [&str; 2], of_leader: Fault, of_node: &dyn Fn(NodeId) -> Fault| match names
                 .map(|name| allowed(name).filter(|entry| has_class(entry.class)))
             {
-                [Some(entry), _] if self.finds_leader() => faults.push((entry, of_leader)),
+                [Some(entry), _] if has_leader => faults.push((entry, of_leader)),
                 [_, Some(entry)] => faults.extend(victims.iter().map(|it| (entry, of_node(*it)))),
                 _ => {}
             };

@@ -115,7 +115,8 @@ pub(super) fn search(
     // It is no warning, since the same file also serves `run`.
     let unused = Vec::from_iter(keys.map(String::as_str).filter(|key| ONLY_FOR_RUN.contains(key)));
     if !unused.is_empty() && !base.is_exec() {
-        announce(&format!("NOTE: a hunt ignores these keys of [test]: {}", unused.join(", ")));
+        let unused = unused.join(", ").replace("faults", "faults (except its exclusions)");
+        announce(&format!("NOTE: a hunt ignores these keys of [test]: {unused}"));
     }
     let hunt = Hunt {
         strategy: &*settings.strategy,

@@ -1,7 +1,9 @@
 //! The search loop, the shrink loop and `verify`, against an executor that starts no process.
 
+use crate::analysis::causes::{Causes, Effect};
 use crate::analysis::observation::Observation;
 use crate::analysis::recipe::Recipe;
+use crate::analysis::symptom::Cause;
 use crate::execution::runner::Runner;
 use crate::findings::finding::Finding;
 use crate::findings::known::KnownFinding;
@@ -54,6 +56,8 @@ fn observation(case: &TestCase, fails: bool) -> Observation {
         observed.tried.faults.insert(fault, 1);
     }
     (observed.first_write_ms, observed.elections_ms) = (Some(0), vec![0]);
+    // With a fixed cost, the choices of a hunt do not depend on the machine.
+    observed.cost_us = 1000;
     observed
 }
 
@@ -170,6 +174,61 @@ fn rows_share_the_cpu_time_across_a_resume_and_a_finding_names_its_row() {
     assert_eq!(journal.knowledge.rows.0[journal.findings[0].row.as_ref().unwrap()].failed, 1);
 }
 
+#[test]
+fn a_hunt_begins_with_its_opening_and_is_unknown_until_that_has_been_tried() {
+    let directory = tempfile::tempdir().unwrap();
+    let scenarios = Mutex::new(Vec::new());
+    let execute = |case: &TestCase| {
+        scenarios.lock().unwrap().push(case.spec.scenario.clone().unwrap_or_default());
+        observation(case, false)
+    };
+    let journal = hunt((new_journal(), directory.path()), 1, 1, &execute);
+    let first = scenarios.lock().unwrap().pop().unwrap();
+    let opening = journal.knowledge.profile.clone().unwrap().opening;
+    assert_eq!(opening, ["power-off all", "isolate the leader", "pause the leader"]);
+    assert!(opening.iter().any(|step| first.contains(step)), "{first}");
+    assert!(journal.headline().contains("were not all tried"), "{}", journal.headline());
+    assert_eq!(hunt((journal, directory.path()), 1, 3, &execute).ending(), Ending::Valid);
+}
+
+#[test]
+fn a_case_counts_with_an_accepted_finding_only_if_it_passes_without_that_action() {
+    let has_class = |observed: &Observation, class: &str| {
+        observed.steps.iter().any(|it| Cause::of(it).includes(&Cause::new(class, false)))
+    };
+    for (has_second_bug, ending) in [(false, Ending::Valid), (true, Ending::Invalid)] {
+        let has_just_failed = AtomicBool::new(false);
+        let execute = |case: &TestCase| {
+            let passing = observation(case, false);
+            let [has_clock, has_kill] = ["clock", "kill"].map(|it| has_class(&passing, it));
+            // No case of the search shows the second bug by itself.
+            let is_repetition = has_just_failed.swap(has_clock && has_kill, Ordering::Relaxed)
+                && case.spec.time >= Duration::from_mins(1);
+            if !(has_kill && (has_clock || has_second_bug && is_repetition)) {
+                return passing;
+            }
+            let mut failing = observation(case, true);
+            let effects =
+                [Effect::Restart].into_iter().chain(has_clock.then_some(Effect::ClockSkew));
+            failing.violations[0].caused_by = effects.collect();
+            failing
+        };
+        let accepted = Finding {
+            symptom: LOSS.violations[0].symptom.clone(),
+            caused_by: Some(Causes::from_iter([Effect::ClockSkew])),
+            causes: vec![Cause::new("clock", false)],
+            is_minimized: true,
+            rate: Rate { failed: 10, runs: 10 },
+            ..Finding::default()
+        };
+        let (directory, mut journal) = (tempfile::tempdir().unwrap(), new_journal());
+        journal.set_known(&[KnownFinding::of(&accepted, "raft")]);
+        let journal = hunt((journal, directory.path()), 1, 200, &execute);
+        assert!(!journal.findings.is_empty());
+        assert_eq!(journal.ending(), ending, "{}", journal.results(directory.path()));
+    }
+}
+
 /// The result for a bug that needs these steps, and then fails one run in so many.
 fn shrink(scenario: &str, needed: &[&str], one_in: u64) -> Recipe {
     let chances = AtomicU64::new(0);
@@ -253,6 +312,32 @@ fn a_random_error_becomes_a_step_at_the_operation_that_it_hit() {
     original.events.hits = serde_json::from_value(hit).unwrap();
     let fails = |steps: &str| steps.contains("before write merged") && steps.contains("fail");
     assert_eq!(shrink_run(original, fails).1, Rate { failed: 10, runs: 10 });
+}
+
+#[test]
+fn an_event_is_recorded_only_if_the_scenario_passes_without_it() {
+    let step = "before fsync wal on n1: power-off for 1s";
+    let recipe = shrink(step, &["before fsync wal", "power-off"], 1);
+    assert_eq!(recipe.needed_events, ["before fsync wal"]);
+    assert!(shrink(step, &["power-off"], 1).needed_events.is_empty());
+}
+
+#[test]
+fn a_step_that_fails_by_luck_is_anchored_at_the_creation_of_its_file() {
+    use crate::space::event_relations::tests::count;
+    let mut original = failing_run("before write wal: fail for 1s");
+    original.events.events =
+        vec![count("before write wal", 50, &[]), count("before create wal", 5, &[])];
+    let chances = AtomicU64::new(0);
+    let fails = |steps: &str| {
+        steps.contains("fail")
+            && match steps.contains("since create wal") {
+                true => steps.contains("2nd write"),
+                false => chances.fetch_add(1, Ordering::Relaxed).is_multiple_of(10),
+            }
+    };
+    let (recipe, rate) = shrink_run(original, fails);
+    assert_eq!(rate, Rate { failed: 10, runs: 10 }, "{:?}", recipe.lines());
 }
 
 #[test]

@@ -43,6 +43,57 @@ fn three_bugs_are_three_findings_and_once_they_are_known_only_a_fourth_fails_the
 }
 
 #[test]
+fn an_accepted_finding_that_is_unfinished_is_minimized_first_and_then_explains_the_other_cases() {
+    let Some(directory) = crash_store("early-ack") else { return };
+    let entry = r#"[[finding]]
+        name = "first night"
+        check = "durability"
+        signature = { anomaly = "lost" }
+        unfinished = true
+        suspected-causes = ["unsynced-loss", "clock-skew"]
+        faults = [{ fault = "clock" }, { fault = "power" }]
+        flags = ["--rate", "400", "--keys", "200", "--restart-crashed", "--events"]
+        scenario = [
+          "wait 0.5s", "clock-step for 0.2s", "wait 0.3s", "heal", "wait 0.5s",
+          "before fsync: hold 50ms then power-off for 0.05s", "wait 0.05s", "end",
+        ]"#;
+    fs::write(directory.path().join("known.toml"), entry).unwrap();
+    let hunt = "hunt --seed 1 --seeds 1 --threads 4 --faults power,clock --known known.toml \
+                --check converge-within=1s";
+    let (_, text) = tribunal(directory.path(), &words(hunt));
+    let completed = directory.path().join("store/hunts/crashes-real-1/completed-findings.toml");
+    let completed = fs::read_to_string(completed).expect(&text);
+    assert!(completed.contains(r#"caused-by = ["unsynced-loss"]"#), "{completed}");
+    assert!(completed.contains("first night") && !text.contains("INVALID"), "{text}");
+}
+
+#[test]
+fn a_second_panic_does_not_give_two_bugs_one_signature() {
+    let Some(directory) = crash_store("none") else { return };
+    let path = directory.path();
+    let server = fs::read_to_string(path.join("store.py")).unwrap();
+    let plant = |message: &str| {
+        let panics = format!(
+            "thread 'main' panicked at src/db.rs:7:1:\\n{message}\\n\
+             thread 'main' panicked at library/core/src/panicking.rs:233:5:\\n\
+             panic in a destructor during cleanup\\n"
+        );
+        let timer = format!(
+            "import os, threading\ndef crash():\n    os.write(2, b\"{panics}\")\n    os.abort()\n\
+             threading.Timer(1.5, crash).start()\n"
+        );
+        fs::write(path.join("store.py"), timer + &server).unwrap();
+    };
+    let hunt = "hunt --seed 1 --fresh --faults none --stop-on violation";
+    plant("the index is full");
+    expect(path, hunt, 1, "the index is full");
+    fs::copy(path.join("store/hunts/crashes-real-1/new-findings.toml"), path.join("known.toml"))
+        .unwrap();
+    plant("a page was freed twice");
+    expect(path, &format!("{hunt} --known known.toml --seeds 1"), 1, "a page was freed twice");
+}
+
+#[test]
 fn a_bad_file_of_known_findings_is_refused_with_its_cause() {
     let directory = tempfile::tempdir().unwrap();
     let (path, hunt) = (directory.path(), "hunt raft --on local --known known.toml");

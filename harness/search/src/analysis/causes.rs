@@ -128,6 +128,11 @@ impl Causes {
         self.0.iter().any(|it| it == effect || it.implied().contains(effect))
     }
 
+    /// A run without faults may have had a slow node, but no experiment can show that it needs one.
+    pub(crate) fn forget_slowness(&mut self) {
+        self.0.remove(&Effect::Unreachable);
+    }
+
     pub(crate) fn includes(&self, needed: &Self) -> bool {
         needed.0.iter().all(|it| self.contains(it))
     }

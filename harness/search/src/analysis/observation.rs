@@ -64,8 +64,8 @@ pub struct Observation {
     pub(crate) outage_ms: u64,
     /// The longest time from the heal of a fault to the next successful read or write.
     pub(crate) longest_recovery_ms: u64,
-    /// Whether `leave` or `join` kept failing without a fault, as in a cluster that hangs.
-    pub(crate) has_abandoned_removal: bool,
+    /// The last error, if `leave` or `join` kept failing without a fault.
+    pub(crate) abandoned_removal: Option<String>,
     /// Whether a request was retried, if any may be.
     pub(crate) has_retried: Option<bool>,
     /// The image or the program that it tested.
@@ -106,7 +106,7 @@ impl Observation {
             first_write_ms: None,
             outage_ms: 0,
             longest_recovery_ms: 0,
-            has_abandoned_removal: false,
+            abandoned_removal: None,
             has_retried: None,
             build: None,
             frequent_functions: Vec::new(),
@@ -153,7 +153,12 @@ impl Observation {
         })?;
         let history = history_file::load(&run.history()?, ReadAs::default())?.reading.history;
         let steps = timed_steps(&history, &case.plan, &case.roster());
-        let (events, warnings) = (events::read(&run), harness_run::trial::warnings::read(&run));
+        let (mut events, warnings) = (events::read(&run), harness_run::trial::warnings::read(&run));
+        // No fault can wait for the events of a node that gets none, such as a mock.
+        let spared = case.roster().spared;
+        events.events.retain(|count| {
+            count.nodes.is_empty() || count.nodes.iter().any(|it| !spared.contains(it))
+        });
         let crash_states = CrashStatesFile::read(&run).unwrap_or_default();
         let mut observed = Self::new(case, Some(run), history, judgements);
         (observed.steps, observed.events) = (steps, events);
@@ -297,7 +302,9 @@ impl Observation {
                 .flatten()
                 .map(|(node, thread, function)| (NodeId(node), thread, function)),
         );
-        self.has_abandoned_removal = model.faults.iter().any(is_abandoned_removal);
+        let abandoned = model.faults.iter().find(|it| is_abandoned_removal(it));
+        self.abandoned_removal =
+            abandoned.map(|it| it.failed_undo().map_or(&it.result, |undo| &undo.text).clone());
         self.elections_ms.extend(
             model.leaders.iter().map(|it| it.at.time_ns.saturating_sub(main_ns) / 1_000_000),
         );

@@ -48,6 +48,8 @@ pub struct Recipe {
     pub(crate) is_relative: bool,
     /// How long it has run for each failure, if it has no faults and was made longer.
     pub(crate) running_ms_per_failure: Option<u64>,
+    /// The events of its steps without which it has not failed.
+    pub(crate) needed_events: Vec<String>,
     pub(crate) roster: Roster,
 }
 
@@ -78,6 +80,7 @@ impl Recipe {
             shift_ms: 0,
             skips_missing_events: false,
             running_ms_per_failure: None,
+            needed_events: Vec::new(),
             is_relative,
             roster,
         }

@@ -153,6 +153,11 @@ impl Cause {
         Self { event, ..Self::new(&step.fault, step.hits_most) }
     }
 
+    /// Its event as a step names it.
+    pub(crate) fn event_name(&self) -> Option<String> {
+        self.event.as_ref().map(|(event, while_starting)| event.in_step(*while_starting))
+    }
+
     /// Of a step that has not been taken yet.
     pub(crate) fn expected_of(step: &StepKind, roster: &Roster) -> Option<Self> {
         let ((action, target), at_event) = (step.action()?, step.event_step());

@@ -124,6 +124,13 @@ impl Observation {
         Some(self.violations.iter().find(|it| it.symptom.covers(symptom))?.caused_by.clone())
     }
 
+    /// Whether the last reads of some key differ between its nodes.
+    pub(crate) fn has_disagreeing_nodes(&self) -> bool {
+        self.judgements.iter().filter(|it| it.checker == "convergence").any(|it| {
+            matches!(it.verdict, Verdict::Invalid { .. }) || it.has_reason(Reason::ReplicationLag)
+        })
+    }
+
     fn has_lost_writes(&self) -> bool {
         let mut failed =
             self.judgements.iter().filter(|it| matches!(it.verdict, Verdict::Invalid { .. }));

@@ -121,6 +121,12 @@ impl Capacity {
         cost_us
     }
 
+    /// Of the runs that have ended.
+    pub(crate) fn mean_run_time(&self) -> Duration {
+        let cost = self.state().cost;
+        Duration::from_millis(cost.wall_ms / cost.runs.max(1))
+    }
+
     /// The most runs that went on at once.
     pub(crate) fn peak(&self) -> usize {
         self.state().peak

@@ -1,7 +1,8 @@
-//! The repetitions by which an entry of an earlier release is matched with a similar violation.
+//! The repetitions that decide whether a failing case is a bug that is already known.
 
 use super::runner::{AttemptError, Runner};
 use crate::analysis::observation::Observation;
+use crate::analysis::recipe::Recipe;
 use crate::analysis::symptom::{Cause, Symptom, rarest};
 use harness_run::executor::outcome::CaseOutcome;
 use harness_run::verdict::injected::TimedStep;
@@ -17,7 +18,8 @@ pub(crate) enum Triage {
     Undecided,
 }
 
-/// Repeats a case without a cause of each suspected finding; the caller has a slot.
+/// Repeats a case without a cause of each suspected entry of an earlier release; the caller has a
+/// slot.
 pub(crate) fn triage(
     runner: &Runner<'_>,
     (observed, symptom): (&Observation, &Symptom),
@@ -35,11 +37,21 @@ pub(crate) fn triage(
     if recipe.steps.is_empty() || recipe.is_rewound() || removed.len() < suspects.len() {
         return Triage::Attributed;
     }
+    repeat_remaining_steps(runner, recipe, symptom, &|| runner.is_aborted())
+}
+
+/// Runs what is left of a case once the suspected faults are removed; the caller has a slot.
+pub(crate) fn repeat_remaining_steps(
+    runner: &Runner<'_>,
+    mut recipe: Recipe,
+    symptom: &Symptom,
+    stop: &dyn Fn() -> bool,
+) -> Triage {
     recipe.skips_missing_events = true;
     let mut result = Triage::Undecided;
     for number in 0..REPETITIONS {
         let Ok(case) = recipe.in_try(number).spec() else { break };
-        match runner.repeat_to_the_end(&case) {
+        match runner.repeat_until(&case, stop) {
             Ok(mut observed) => {
                 if observed.focus_on(symptom) {
                     return Triage::Different(Box::new(observed));

@@ -14,6 +14,7 @@ use harness_run::executor::outcome::CaseOutcome;
 use nemesis::scenario::Scenario;
 use serde::{Deserialize, Serialize};
 use std::cmp::Reverse;
+use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Component, Path, PathBuf};
 
@@ -42,6 +43,9 @@ pub struct Finding {
     /// The runs of cases that are counted with it, and may still be a different bug.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub similar_runs: Vec<String>,
+    /// The run of its case, for as long as it is unfinished.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub original_run: Option<String>,
     /// A repetition with `--mark-values`, unless that is `run` itself.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub marked_run: Option<String>,
@@ -54,6 +58,9 @@ pub struct Finding {
     /// Whether its case has passed without the faults of the released entries that it resembles.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub is_attributed: bool,
+    /// Whether it came before any finding that it could have been compared with.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub awaits_comparison: bool,
     pub scenario: Vec<String>,
     pub faults: usize,
     /// How often its scenario injects them, so that it fails more reliably.
@@ -61,6 +68,15 @@ pub struct Finding {
     /// Nothing in the journals of earlier releases, and for a case that ran in memory.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub caused_by: Option<Causes>,
+    /// The events of its scenario without which it has not failed.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub needed_events: Vec<String>,
+    /// The file operations that the faults of its run have hit without waiting for them.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub hit_events: Vec<String>,
+    /// Those, the events of its scenario, and the neighbors of both.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub nearby_events: BTreeSet<String>,
     /// The faults of its scenario.
     pub causes: Vec<Cause>,
     /// The classes of the faults of the cases that are counted with it.
@@ -134,7 +150,7 @@ impl Finding {
         (new.replays, new.row) = (observed.replays(), observed.row.map(String::from));
         if observed.case.is_exec() {
             new.describe_attempt(observed, directory)?;
-        } else if observed.run.is_some() {
+        } else if observed.run.is_some() || !observed.case.runs_in_memory() {
             new.improve(&observed.recipe(), Some(observed), Rate::default(), directory);
         } else if let Some((symptom, sentence)) = observed.violation.clone() {
             (new.symptom, new.sentence) = (symptom, sentence);
@@ -179,7 +195,8 @@ impl Finding {
     }
 
     pub(crate) fn runs(&self) -> impl Iterator<Item = &String> {
-        self.run.iter().chain(&self.similar_runs).chain(&self.marked_run)
+        let original = self.original_run.iter().filter(|it| Some(*it) != self.run.as_ref());
+        self.run.iter().chain(original).chain(&self.similar_runs).chain(&self.marked_run)
     }
 
     /// The directory of its run. That of a bundled simulation is in the hunt's store.
@@ -211,7 +228,23 @@ impl Finding {
         (self.rounds, self.running_ms_per_failure) = (recipe.rounds, recipe.running_ms_per_failure);
         self.causes = recipe.steps.iter().map(Cause::of).collect();
         self.command = recipe.command().unwrap_or_default();
-        let observed = observed?;
+        self.needed_events.clone_from(&recipe.needed_events);
+        self.nearby_events.clear();
+        let replaced = observed.and_then(|it| self.adopt_run(recipe, it, directory));
+        if recipe.steps.is_empty() && rate.failed > 0 {
+            self.caused_by.iter_mut().for_each(Causes::forget_slowness);
+        }
+        replaced
+    }
+
+    fn adopt_run(
+        &mut self,
+        recipe: &Recipe,
+        observed: &mut Observation,
+        directory: &Path,
+    ) -> Option<String> {
+        let hits = observed.events.hits.iter();
+        self.hit_events = hits.map(|it| it.event.in_step(it.while_starting)).collect();
         // Of many faults, the last need not be the ones that matter.
         let lines = observed
             .crash_states
@@ -228,6 +261,17 @@ impl Finding {
     /// Whether it waits to be minimized.
     pub(crate) fn is_pending(&self) -> bool {
         !self.is_minimized && self.known.is_none()
+    }
+
+    /// Whether its causes are only those that its run had, of which it may need few.
+    pub(crate) fn is_unfinished(&self) -> bool {
+        let is_proven = self.is_minimized && (self.rate.failed > 0 || self.replays);
+        self.caused_by.is_some() && self.test().is_empty() && !is_proven
+    }
+
+    fn has_fault_near(&self, event: &String) -> bool {
+        self.nearby_events.contains(event)
+            || self.causes.iter().any(|it| it.event_name().as_ref() == Some(event))
     }
 
     /// Whether enough is known to compare it with the entries of earlier releases.
@@ -258,13 +302,15 @@ impl Finding {
     /// It is no greater than that of any finding that this one accounts for.
     pub(crate) fn specificity(&self) -> usize {
         self.caused_by.as_ref().map_or(self.causes.len(), Causes::strength)
+            + self.needed_events.len()
             + self.symptom.signature.as_ref().map_or(0, |it| it.lines.len())
     }
 
-    /// The one rule for grouping and suppressing: the other has its signature and all its causes.
-    /// In an exploration, the cause is the step.
+    /// The one rule for grouping and suppressing: the other has its signature, all its causes, and
+    /// faults at the events that it needs. In an exploration, the cause is the step.
     pub(crate) fn accounts_for(&self, other: &Self) -> bool {
         self.symptom.covers(&other.symptom)
+            && self.needed_events.iter().all(|event| other.has_fault_near(event))
             && match (&self.caused_by, &other.caused_by) {
                 _ if !other.test().is_empty() => self.scenario == other.scenario,
                 (Some(needed), Some(observed)) => observed.includes(needed),
@@ -284,6 +330,7 @@ impl Finding {
         let is_as_useful = (self.is_minimized || self.symptom.has_message())
             && (self.rate.failed > 0 || other.rate.failed == 0)
             && self.symptom.is_ambiguous() == other.symptom.is_ambiguous()
+            && !other.awaits_comparison
             && !(self.wants_another_case() && other.is_pending());
         self.known == other.known
             && (self.known.is_some() || is_as_useful && self.accounts_for(other))

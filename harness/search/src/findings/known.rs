@@ -69,7 +69,13 @@ pub struct KnownFinding {
     /// What earlier releases had in place of a signature.
     pub(crate) message: Option<String>,
     pub(crate) signature: Option<Signature>,
+    /// Whether it was not minimized to the end. Its causes are then all that its run had.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) unfinished: bool,
+    #[serde(alias = "suspected-causes")]
     pub(crate) caused_by: Option<Causes>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) needs_events: Vec<String>,
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) any_fault: bool,
     #[serde(default, deserialize_with = "read_date")]
@@ -174,6 +180,9 @@ impl ListedCause {
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct Listed {
     pub(crate) entry: KnownFinding,
+    /// The entry as the user has accepted it, if a hunt has since continued its minimization.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) accepted: Option<Box<KnownFinding>>,
     pub(crate) runs: usize,
     /// The runs that were conclusive, and did not have its symptom.
     pub(crate) passes: usize,
@@ -192,7 +201,34 @@ pub(crate) enum KnownStatus {
 
 impl Listed {
     pub(crate) fn new(entry: KnownFinding) -> Self {
-        Self { entry, runs: 0, passes: 0, is_rate_void: false }
+        Self { entry, accepted: None, runs: 0, passes: 0, is_rate_void: false }
+    }
+
+    /// The entry that the user's file has.
+    pub(crate) fn as_accepted(&self) -> &KnownFinding {
+        self.accepted.as_deref().unwrap_or(&self.entry)
+    }
+
+    /// The same without the counts of this hunt.
+    pub(crate) fn for_next_hunt(&self) -> Self {
+        Self { accepted: self.accepted.clone(), ..Self::new(self.entry.clone()) }
+    }
+
+    /// Takes the scenario and the causes that minimization has reached for an unfinished entry.
+    pub(crate) fn continue_with(&mut self, finding: &Finding, system: &str) {
+        let old = self.accepted.get_or_insert_with(|| self.entry.clone().into()).as_ref().clone();
+        self.entry = KnownFinding {
+            name: old.name,
+            target: old.target,
+            check: old.check,
+            message: old.message,
+            signature: old.signature,
+            until: old.until,
+            accept_unidentified: old.accept_unidentified,
+            unidentified: old.unidentified,
+            found_with: old.found_with,
+            ..KnownFinding::of(finding, system)
+        };
     }
 
     pub(crate) fn passes_needed(&self) -> Option<usize> {
@@ -216,7 +252,7 @@ impl KnownFinding {
         let Symptom { check, crash, signature } = finding.symptom.clone();
         let words = if finding.scenario.is_empty() { &finding.words } else { &finding.command };
         let causes = Vec::from_iter(finding.causes.iter().map(ListedCause::of));
-        let lines = finding.symptom.signature().lines;
+        let lines = [finding.symptom.signature().lines, finding.needed_events.clone()].concat();
         let trigger = match (finding.test(), &finding.caused_by) {
             ([], Some(caused_by)) => short_hash(&(caused_by, lines)),
             ([], None) => short_hash(&causes),
@@ -230,7 +266,9 @@ impl KnownFinding {
             check,
             message: crash.filter(|_| signature.is_none()),
             signature,
+            unfinished: finding.is_unfinished(),
             caused_by: finding.caused_by.clone(),
+            needs_events: finding.needed_events.clone(),
             any_fault: false,
             until: None,
             accept_unidentified: false,
@@ -276,6 +314,11 @@ impl KnownFinding {
         self.caused_by.is_none() && !self.any_fault
     }
 
+    /// Whether a hunt has to find out which of its causes it needs.
+    pub(crate) fn awaits_minimization(&self) -> bool {
+        self.unfinished && !self.any_fault && !self.is_released()
+    }
+
     /// It holds through the day of `until`, in UTC.
     pub(crate) fn has_expired(&self) -> bool {
         self.until
@@ -317,6 +360,7 @@ impl KnownFinding {
         Finding {
             symptom: self.symptom(),
             caused_by: self.caused_by.clone(),
+            needed_events: self.needs_events.clone(),
             causes: self.causes(),
             scenario: self.scenario.clone(),
             ..Finding::default()

@@ -23,7 +23,7 @@ const STEP_NAMES: [&str; 6] =
     ["assert", "audit", "delay", "killed-caller", "lost-requests", "throttle"];
 
 /// The keys of an entry, in the order in which they are written.
-const KEYS: [&str; 16] = [
+const KEYS: [&str; 20] = [
     "name",
     "title",
     "system",
@@ -32,7 +32,11 @@ const KEYS: [&str; 16] = [
     "message",
     "signature",
     "unidentified",
+    "accept-unidentified",
+    "until",
+    "unfinished",
     "caused-by",
+    "needs-events",
     "causes",
     "also-under",
     "found-with",
@@ -222,9 +226,14 @@ impl KnownFinding {
             toml::Table::try_from(self).expect("an entry has only strings, numbers and tables");
         let lines = KEYS.iter().filter_map(|key| {
             let value = table.get(*key)?;
-            let key = if *key == "causes" && !self.is_released() { "faults" } else { key };
+            let is_on_one_line = ["flags", "caused-by"].contains(key);
+            let key = match *key {
+                "causes" if !self.is_released() => "faults",
+                "caused-by" if self.unfinished => "suspected-causes",
+                key => key,
+            };
             Some(match value {
-                Value::Array(all) if !all.is_empty() && !["flags", "caused-by"].contains(&key) => {
+                Value::Array(all) if !all.is_empty() && !is_on_one_line => {
                     format!(
                         "{key} = [\n{}]\n",
                         String::from_iter(all.iter().map(|it| format!("  {it},\n")))

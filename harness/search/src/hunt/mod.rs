@@ -1,8 +1,10 @@
 //! The search loop: runs what a strategy proposes, records it, and minimizes the findings.
 
 mod calibration;
+mod comparison;
 mod findings;
 mod marking;
+mod minimization;
 mod outages;
 mod policy;
 mod recheck;
@@ -96,6 +98,7 @@ impl Hunt<'_> {
             before: (journal.wall_ms, journal.repetitions),
             journal: Mutex::new(journal),
             began: Instant::now(),
+            comparisons: Mutex::default(),
             failures_in_a_row: AtomicU32::new(0),
             failure: OnceLock::new(),
         };
@@ -144,6 +147,7 @@ struct Search<'a> {
     began: Instant,
     /// The time and the repetitions of the hunts that this one resumes.
     before: (u64, u64),
+    comparisons: Mutex<comparison::Comparisons>,
     failures_in_a_row: AtomicU32,
     failure: OnceLock<Failure>,
 }

@@ -38,9 +38,10 @@ impl Search<'_> {
         let (mut observed, entry) = (self.follow_up(observed), listed.entry);
         let mut findings = Finding::all_of(&mut observed, &self.runner.directory);
         for finding in &mut findings {
-            if entry.matches(finding) {
-                // An earlier hunt has minimized it, if it has a rate.
-                (finding.is_minimized, finding.rate) = (entry.rate.failed > 0, entry.rate);
+            if entry.matches(finding) || entry.unfinished && entry.has_symptom(&finding.symptom) {
+                // Earlier releases marked no entry as unfinished, but those lack a rate.
+                finding.is_minimized = entry.rate.failed > 0 && !entry.unfinished;
+                (finding.rate, finding.needed_events) = (entry.rate, entry.needs_events.clone());
                 finding.caused_by = entry.caused_by.clone().or(finding.caused_by.take());
                 (finding.scenario, finding.known) =
                     (entry.scenario.clone(), Some(entry.name.clone()));

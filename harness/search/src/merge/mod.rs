@@ -70,8 +70,9 @@ pub fn merge(inputs: &[PathBuf], out: &Path, known: Option<&Path>) -> Result<Jou
         };
         finding.run =
             finding.run.as_ref().and_then(|run| relocate(run, finding.run_path(&directory)?));
-        finding.marked_run =
-            finding.marked_run.take().and_then(|run| relocate(&run, directory.join(&run)));
+        for other in [&mut finding.marked_run, &mut finding.original_run] {
+            *other = other.take().and_then(|run| relocate(&run, directory.join(&run)));
+        }
         finding.similar_runs = finding
             .similar_runs
             .iter()

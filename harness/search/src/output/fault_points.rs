@@ -12,7 +12,7 @@ impl Journal {
 impl Progress {
     /// The estimate assumes that the remaining points take as long as the others have.
     pub(super) fn sentence(&self, wall_ms: u64, duration: fn(u64) -> String) -> String {
-        let Self { tried, total, remaining, unreachable, is_truncated } = self;
+        let Self { tried, total, remaining, unreachable, is_truncated, .. } = self;
         let mut parts = vec![format!("{tried} of {total} fault points tried")];
         if !unreachable.is_empty() {
             parts.push(format!("{} could not be reached", unreachable.len()));

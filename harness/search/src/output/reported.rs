@@ -2,6 +2,7 @@
 
 mod step_comments;
 
+use crate::analysis::causes::Causes;
 use crate::analysis::symptom::Cause;
 use crate::findings::finding::{Finding, is_set_aside};
 use crate::findings::finding_record::{Sighting, State};
@@ -90,6 +91,15 @@ impl Finding {
         }
     }
 
+    fn sentence_about(&self, causes: &Causes) -> String {
+        let causes = causes.describe();
+        match &self.needed_events[..] {
+            _ if self.is_unfinished() => format!("Suspected causes, not proven yet: {causes}."),
+            [] => format!("Causes: {causes}."),
+            events => format!("Causes: {causes}, with a fault {}.", events.join(" and ")),
+        }
+    }
+
     /// Writes its scenario, with the command that runs it.
     pub fn write_scenario(&self, directory: &Path) -> Result<(), Failure> {
         let text = format!(
@@ -147,6 +157,7 @@ impl Reported {
             // Without effects, or with a milder form of the crash, the scenario would not fit.
             if group[0].caused_by.is_some() && finding.symptom == group[0].symptom {
                 finding.caused_by.clone_from(&group[0].caused_by);
+                finding.needed_events.clone_from(&group[0].needed_events);
                 remarks.push("A similar run needed less than this scenario does.".to_owned());
             } else {
                 finding = group[0].clone();
@@ -169,7 +180,13 @@ impl Reported {
         }
         entries.insert(0, KnownFinding::of(&finding, system));
         if let Some(causes) = finding.caused_by.as_ref().filter(|_| finding.test().is_empty()) {
-            remarks.insert(0, format!("Causes: {}.", causes.describe()));
+            remarks.insert(0, finding.sentence_about(causes));
+        }
+        let uncompared = group.iter().filter(|it| it.number != number && it.awaits_comparison);
+        let uncompared: u64 = uncompared.map(|it| it.cases).sum();
+        if uncompared > 0 {
+            let cases = count(uncompared, "similar case");
+            remarks.push(format!("Time ran out before {cases} could be tested for another bug."));
         }
         let (id, title) = (finding.identifier(system), finding.title());
         Self {
@@ -227,6 +244,8 @@ impl Reported {
         );
         let marked = finding.marked_run.iter().map(|run| directory.join(run).join("report.html"));
         lines.extend(marked.map(|report| format!("marked  {}", shell::path(&report))));
+        let original = finding.original_run.iter().filter(|it| Some(*it) != finding.run.as_ref());
+        lines.extend(original.map(|run| format!("case    {}", shell::path(&directory.join(run)))));
         let similar = finding.similar_runs.iter().take(SHOWN_LINES_MAX);
         lines.extend(similar.map(|run| format!("similar {}", shell::path(&directory.join(run)))));
         // One run of anything else usually passes.
@@ -253,8 +272,9 @@ impl Reported {
         let run = finding.run_path(Path::new(if is_deeper { ".." } else { "" }));
         row.report =
             run.map(|run| run.join("report.html")).unwrap_or_default().display().to_string();
+        let original = finding.original_run.iter().filter(|it| Some(*it) != finding.run.as_ref());
         row.similar_reports =
-            finding.similar_runs.iter().map(|run| format!("{run}/report.html")).collect();
+            original.chain(&finding.similar_runs).map(|run| format!("{run}/report.html")).collect();
         row.marked_report = finding.marked_run.as_ref().map(|run| format!("{run}/report.html"));
         row.value_path = finding.value_path.as_deref().map(harmless_sentence);
         row.steps = finding.steps_in_words();
@@ -323,6 +343,10 @@ impl Journal {
         {
             let faults = Vec::from_iter(entry.causes().iter().map(Cause::describe)).join(" and ");
             let why = entry.why_inactive().unwrap_or_else(|| match &entry.caused_by {
+                Some(causes) if !entry.needs_events.is_empty() => {
+                    let events = entry.needs_events.join(" and ");
+                    format!("is accepted only if {}, with a fault {events}", causes.describe())
+                }
                 Some(causes) if found.finding.test().is_empty() => {
                     format!("is accepted only if {}", causes.describe())
                 }

@@ -31,6 +31,9 @@ pub const PAGE: &str = "index.html";
 /// Where a hunt writes the entries of all of its new findings.
 const NEW_ENTRIES: &str = "new-findings.toml";
 
+/// Where it writes the accepted entries whose minimization it has finished.
+const COMPLETED_ENTRIES: &str = "completed-findings.toml";
+
 /// So many findings are printed; the page has all.
 const SHOWN_MAX: usize = 20;
 
@@ -89,6 +92,7 @@ impl Journal {
             (valid + self.calibration_inconclusive).saturating_sub(self.calibration_cases);
         let untested = self.knowledge.profile.iter().flat_map(|it| it.untested(&self.tally.faults));
         let untested = Vec::from_iter(untested.map(display_name)).join(", ");
+        let opening = self.fault_points().map(|it| it.remaining_opening).unwrap_or_default();
         Some(
             if let Some(why) =
                 self.incomplete.as_ref().filter(|_| harness_config::exit::may_faults_remain())
@@ -142,6 +146,12 @@ impl Journal {
                     "only {valid} of {} had a conclusive result; increase --run-time or --rate",
                     self.cases()
                 )
+            } else if !opening.is_empty() {
+                harmless_sentence(&format!(
+                    "the faults that expose most bugs were not all tried in {cases}; increase --time \
+                     or --cases for: {}",
+                    opening.join(", ")
+                ))
             } else {
                 return None;
             },
@@ -267,7 +277,19 @@ impl Journal {
             ))
         });
         let replacements = self.known.iter().filter_map(|it| self.replacement(it));
-        inactive.chain(replacements).chain(absent).chain(of_undecided)
+        let completed = self.completed_entries().map(|entry| {
+            harmless_sentence(&format!(
+                "known finding {} was unfinished, and is minimized now; replace its entry with \
+                 the one in {COMPLETED_ENTRIES}",
+                entry.name
+            ))
+        });
+        inactive.chain(replacements).chain(completed).chain(absent).chain(of_undecided)
+    }
+
+    fn completed_entries(&self) -> impl Iterator<Item = &KnownFinding> {
+        let continued = self.known.iter().filter(|it| it.accepted.is_some());
+        continued.map(|it| &it.entry).filter(|it| !it.unfinished)
     }
 
     /// What has become of the entries of `--known`, and of the findings of earlier hunts.
@@ -598,6 +620,10 @@ impl Journal {
                 &directory.join(NEW_ENTRIES),
                 String::from_iter(findings.iter().map(Reported::to_toml)).as_bytes(),
             )?;
+        }
+        let completed = String::from_iter(self.completed_entries().map(KnownFinding::to_toml));
+        if !completed.is_empty() {
+            write_whole(&directory.join(COMPLETED_ENTRIES), completed.as_bytes())?;
         }
         for finding in self.new_findings().filter(|it| !it.scenario.is_empty()) {
             finding.write_scenario(directory)?;

@@ -6,9 +6,9 @@
 //!            '------------------------- yes: go on with this one -----'            no: try another
 //! ```
 //!
-//! [`exact`] shrinks a case that repeats exactly, down to single operations. [`statistical`] shrinks
-//! a run of processes to a scenario with a rate. Both remove items with [`ddmin`], and run their
-//! candidates through [`trials`].
+//! [`exact`] shrinks a case that repeats exactly, down to single operations. [`statistical`]
+//! shrinks a run of processes to a scenario with a rate. Both remove items with [`ddmin`], and run
+//! their candidates through [`trials`].
 
 mod ddmin;
 mod done;

@@ -1,5 +1,6 @@
 //! The events that a hunt has seen, and how often each action was tried at them. Pure.
 
+use crate::space::event_relations::neighbors;
 use harness_run::verdict::injected::TimedStep;
 use nemesis::scenario::step::{Action, EventStep};
 use serde::{Deserialize, Serialize};
@@ -8,6 +9,8 @@ use targets_core::events::{Event, EventCount};
 
 /// So many events are kept. Log lines get only half of them, since they vary most.
 const EVENTS_MAX: usize = 2000;
+
+const NEIGHBORS_MAX: usize = 12;
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct Coverage {
@@ -35,6 +38,9 @@ pub(crate) struct EventStats {
     /// By action, how often a case has waited for it, and how often the fault was injected.
     pub(crate) armed: BTreeMap<String, u64>,
     pub(crate) fired: BTreeMap<String, u64>,
+    /// The events that come just before or after it. One bug often shows at all of them.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    neighbors: BTreeSet<String>,
 }
 
 impl EventStats {
@@ -65,9 +71,17 @@ impl Coverage {
                 first_case: self.cases,
                 armed: BTreeMap::new(),
                 fired: BTreeMap::new(),
+                neighbors: BTreeSet::new(),
             });
             (stats.times, stats.cases) = (stats.times + times, stats.cases + 1);
             stats.bursts += bursts;
+        }
+        for [first, second] in neighbors(seen) {
+            for (one, other) in [(&first, &second), (&second, &first)] {
+                let stats =
+                    self.events.get_mut(one).filter(|it| it.neighbors.len() < NEIGHBORS_MAX);
+                stats.into_iter().for_each(|it| _ = it.neighbors.insert(other.clone()));
+            }
         }
         for step in steps.iter().filter_map(|step| step.kind.event_step()) {
             if let Some(stats) = self.events.get_mut(&step.event.in_step(step.while_starting)) {
@@ -75,6 +89,19 @@ impl Coverage {
             }
         }
         (self.cases, self.watched_ms) = (self.cases + 1, self.watched_ms + main_ms);
+    }
+
+    /// These events, and those that come just before or after them.
+    pub(crate) fn with_neighbors(
+        &self,
+        names: impl IntoIterator<Item = String>,
+    ) -> BTreeSet<String> {
+        let mut all = BTreeSet::new();
+        for name in names {
+            all.extend(self.events.get(&name).into_iter().flat_map(|it| it.neighbors.clone()));
+            all.insert(name);
+        }
+        all
     }
 
     /// The mean time between two such events, if a case can afford to wait for one. Bursts are
@@ -105,6 +132,7 @@ impl Coverage {
             (ours.times, ours.cases) = (ours.times + theirs.times, ours.cases + theirs.cases);
             ours.bursts += theirs.bursts;
             ours.first_case = ours.first_case.min(theirs.first_case);
+            ours.neighbors.extend(theirs.neighbors);
             add_counts(&mut ours.armed, theirs.armed);
             add_counts(&mut ours.fired, theirs.fired);
         }

@@ -5,5 +5,6 @@ pub(crate) mod admission;
 mod admission_tests;
 pub(crate) mod calls;
 pub(crate) mod coverage;
+pub(crate) mod event_relations;
 pub(crate) mod fault_admission;
 pub mod profile;

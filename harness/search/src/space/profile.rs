@@ -55,6 +55,12 @@ pub struct Profile {
     /// A frequent function of each kind of goroutine or thread, with the role that calls it.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub(crate) functions: BTreeMap<String, String>,
+    /// The steps that a hunt has to try before it can pass, without their lengths.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) opening: Vec<String>,
+    /// Whether the system's file gives some setting several values.
+    #[serde(default)]
+    pub(crate) has_varied_settings: bool,
 }
 
 /// Refuses the `--faults` of a hunt that a run of this case would refuse.
@@ -179,6 +185,10 @@ impl Profile {
             election_ms: None,
             slowest_operation_ms: None,
             functions: BTreeMap::new(),
+            opening: Vec::new(),
+            has_varied_settings: case.system.configuration.is_some_and(|it| {
+                it.description.initial_settings().values().any(|values| values.len() > 1)
+            }),
             failover_ms,
         })
     }

@@ -102,6 +102,7 @@ impl CorpusDirectory {
         }
         // A resumed hunt would take its own findings for earlier ones.
         journal.earlier.get_or_insert_with(|| join_records(all));
+        journal.resume_unfinished_entries();
         notes
     }
 

@@ -4,6 +4,7 @@
 use super::journal::Journal;
 use crate::findings::finding_record::{FindingRecord, Sighting, State, join_records};
 use crate::findings::known::{KnownFinding, Listed};
+use checkers_core::sorting::SharedSort;
 use harness_store::origin::COMMIT;
 
 impl Journal {
@@ -17,6 +18,18 @@ impl Journal {
         self.known.iter().find(|it| it.entry.to_finding().accounts_for(&own.to_finding()))
     }
 
+    /// Replaces each unfinished entry by what earlier hunts have made of it.
+    pub(crate) fn resume_unfinished_entries(&mut self) {
+        for listed in self.known.iter_mut().filter(|it| it.accepted.is_none()) {
+            let mut records = self.earlier.iter().flatten().map(|it| &it.scenario);
+            if let Some(continued) =
+                records.find(|it| it.accepted.as_deref() == Some(&listed.entry))
+            {
+                *listed = continued.for_next_hunt();
+            }
+        }
+    }
+
     /// The known findings, and the earlier ones that are not fixed, each with its position.
     pub fn rechecked_entries(&self) -> Vec<(usize, KnownFinding)> {
         let earlier = self.earlier.iter().flatten().map(|it| {
@@ -27,7 +40,11 @@ impl Journal {
             self.known.iter().all(|it| !listed.entry.is_unmeasured_case_of(&it.entry))
         };
         let all = self.known.iter().map(|it| Some(it).filter(is_main)).chain(earlier).enumerate();
-        all.filter_map(|(position, it)| Some((position, it?.entry.clone()))).collect()
+        let mut all =
+            Vec::from_iter(all.filter_map(|(position, it)| Some((position, it?.entry.clone()))));
+        // Their minimization needs most of the time.
+        all.shared_sort_by_key(|(_, entry)| !entry.unfinished);
+        all
     }
 
     pub(crate) fn rechecked(&mut self, position: usize) -> &mut Listed {
@@ -74,7 +91,13 @@ impl Journal {
             {
                 record.fixed = Some(self.sighting());
             }
-            record.scenario = Listed::new(record.scenario.entry.clone());
+            record.scenario = record.scenario.for_next_hunt();
+        }
+        for listed in self.known.iter().filter(|it| it.accepted.is_some()) {
+            let (id, scenario) = (listed.entry.name.clone(), listed.for_next_hunt());
+            let earlier = records.extract_if(.., |it| it.id == id).last();
+            let first = earlier.map_or_else(|| self.sighting(), |it| it.first);
+            records.push(FindingRecord { id, first, last: self.sighting(), fixed: None, scenario });
         }
         for mut found in self.reported() {
             let earlier =

@@ -33,6 +33,7 @@ impl Journal {
                 self.push(new)
             };
         }
+        self.locate_faults(&mut new);
         new.known = self.entry_of(&new);
         let mut same = self.findings.iter().position(|it| it.is_same_as(&new));
         if same.is_none() && new.known.is_none() {
@@ -54,6 +55,53 @@ impl Journal {
         Some(new)
     }
 
+    /// Tells a finding which events its faults were near.
+    pub(crate) fn locate_faults(&self, finding: &mut Finding) {
+        let awaited = finding.causes.iter().filter_map(Cause::event_name);
+        let nearby =
+            self.knowledge.coverage.with_neighbors(awaited.chain(finding.hit_events.clone()));
+        finding.nearby_events.extend(nearby);
+    }
+
+    /// The findings and entries that a failing case would be counted with, if only an experiment
+    /// can tell whether it is the same bug.
+    pub(crate) fn similar_findings(&self, case: &Finding) -> Vec<Finding> {
+        let entries = self.known.iter().map(|it| &it.entry).filter(|it| it.excuses(case));
+        // The user has accepted a released entry by its own rule, or a signature under any fault.
+        if case.symptom.has_message() || entries.clone().any(|it| it.is_released() || it.any_fault)
+        {
+            return Vec::new();
+        }
+        let proven = self
+            .new_findings()
+            .filter(|it| it.caused_by.is_some() && !it.is_unfinished() && it.accounts_for(case));
+        entries.map(KnownFinding::to_finding).chain(proven.cloned()).collect()
+    }
+
+    /// Whether a finding is new, or is that of an accepted entry whose causes are not proven yet.
+    pub(crate) fn awaits_minimization(&self, finding: &Finding) -> bool {
+        let is_unfinished = |it: &Listed| {
+            Some(&it.entry.name) == finding.known.as_ref() && it.entry.awaits_minimization()
+        };
+        finding.is_pending() && !self.is_undecided(finding)
+            || !finding.is_minimized && self.known.iter().any(is_unfinished)
+    }
+
+    /// Lets an unfinished entry follow the minimization of the finding with this number.
+    pub(crate) fn continue_entry_of(&mut self, number: usize) {
+        let Some(finding) = self.findings.iter().find(|it| it.number == number) else { return };
+        let own = self.known.iter_mut().find(|it| Some(&it.entry.name) == finding.known.as_ref());
+        let is_progress = |entry: &KnownFinding| {
+            let causes = entry.caused_by.as_ref().zip(finding.caused_by.as_ref());
+            !finding.is_unfinished() || causes.is_some_and(|(old, new)| old.includes(new))
+        };
+        // A stale read may have turned out to be a loss, which nobody has accepted.
+        let own = own.filter(|Listed { entry, .. }| {
+            entry.awaits_minimization() && entry.has_symptom(&finding.symptom) && is_progress(entry)
+        });
+        own.into_iter().for_each(|it| it.continue_with(finding, &self.subject.system));
+    }
+
     fn push(&mut self, mut new: Finding) -> Option<Finding> {
         self.last_number += 1;
         new.number = self.last_number;
@@ -66,6 +114,7 @@ impl Journal {
         let (mut findings, mut duplicates) = (std::mem::take(&mut self.findings), Vec::new());
         findings.shared_sort_by_key(Finding::generality);
         for mut finding in findings {
+            self.locate_faults(&mut finding);
             finding.known = self.entry_of(&finding);
             match self.findings.iter_mut().find(|it| it.is_same_as(&finding)) {
                 Some(same) => {
@@ -124,7 +173,7 @@ impl Journal {
     /// Replaces the known findings, and decides again which findings are new.
     pub fn set_known(&mut self, entries: &[KnownFinding]) {
         let listed = |entry: &KnownFinding| {
-            let unchanged = self.known.iter().find(|it| it.entry == *entry).cloned();
+            let unchanged = self.known.iter().find(|it| it.as_accepted() == entry).cloned();
             unchanged.unwrap_or_else(|| Listed::new(entry.clone()))
         };
         self.known = entries.iter().map(listed).collect();

@@ -136,6 +136,83 @@ fn an_entry_suppresses_a_failure_with_its_signature_and_all_of_its_causes() {
 }
 
 #[test]
+fn a_finding_that_needs_an_event_accounts_only_for_faults_at_it_or_next_to_it() {
+    use crate::space::event_relations::tests::count;
+    let events = [
+        count("after rename snap", 5, &["before fsync ."]),
+        count("before fsync .", 5, &[]),
+        count("before unlink old", 5, &[]),
+    ];
+    let at = |position: usize| {
+        let mut finding = caused("durability", &[UnsyncedLoss]);
+        let event = events[position].event.clone();
+        finding.needed_events = vec![event.to_string()];
+        finding.causes = vec![Cause { event: Some((event, false)), ..Cause::new("power", false) }];
+        finding
+    };
+    let timed = |hit: &str| Finding {
+        hit_events: vec![hit.to_owned()],
+        ..caused("durability", &[UnsyncedLoss])
+    };
+    for (failure, ending) in [
+        (at(0), Ending::Valid),
+        (at(1), Ending::Valid),
+        (at(2), Ending::Invalid),
+        (timed("before fsync ."), Ending::Valid),
+        (timed("after write log"), Ending::Invalid),
+    ] {
+        let mut journal = hunt(&[at(0)]);
+        journal.knowledge.coverage.add(&events, &[], 1000);
+        journal.add(failure.clone());
+        assert_eq!(journal.ending(), ending, "{failure:?}");
+    }
+}
+
+#[test]
+fn an_unfinished_entry_is_continued_and_its_result_reaches_the_next_night() {
+    let unfinished = pending(caused("durability", &[UnsyncedLoss, DiskError]));
+    let text = KnownFinding::of(&unfinished, "").to_toml();
+    assert!(text.contains("unfinished = true") && !text.contains("caused-by"), "{text}");
+    let directory = tempfile::tempdir().unwrap();
+    let corpus = CorpusDirectory::open(directory.path(), &hunt(&[]).subject).unwrap();
+    let night = || {
+        let mut journal = hunt(std::slice::from_ref(&unfinished));
+        corpus.read_findings(&mut journal);
+        journal.add(pending(caused("durability", &[Restart])));
+        journal
+    };
+
+    let mut journal = night();
+    journal.add(unfinished.clone());
+    assert!(
+        journal.ending() == Ending::Invalid && journal.awaits_minimization(&journal.findings[1])
+    );
+    let Finding { number, known, .. } = journal.findings[1].clone();
+    journal.findings[1] = Finding { number, known, ..caused("durability", &[Restart]) };
+    journal.continue_entry_of(number);
+    journal.regroup();
+    journal.set_known(&read(&text));
+    assert_eq!(journal.ending(), Ending::Valid);
+    assert!(journal.results("".as_ref()).contains("completed-findings.toml"));
+    corpus.write_findings(&journal).unwrap();
+
+    assert_eq!(night().ending(), Ending::Valid);
+}
+
+#[test]
+fn a_case_from_before_a_finding_is_not_absorbed_until_it_has_been_compared() {
+    let mut journal = hunt(&[]);
+    let early = pending(caused("durability", &[Restart, DiskError]));
+    journal.add(Finding { awaits_comparison: true, ..early });
+    journal.add(caused("durability", &[DiskError]));
+    assert!(journal.regroup().is_empty());
+    assert_eq!(journal.similar_findings(&journal.findings[0]).len(), 1);
+    assert!(journal.results("".as_ref()).contains("before 1 similar case could be tested"));
+    journal.findings[0].awaits_comparison = false;
+    assert_eq!(journal.regroup().len(), 1);
+}
+
+#[test]
 fn ambiguous_evidence_joins_no_findings_and_needs_both_to_be_accepted() {
     let both = [caused("durability", &[Restart]), caused("linearizable", &[Unreachable])];
     let ambiguous = changed(caused("linearizable", &[Restart]), |it| it.may_be_lost = true);
@@ -248,11 +325,12 @@ fn a_cause_is_avoided_before_minimization_ends_and_until_its_bug_seems_fixed() {
 fn a_hunt_does_not_pass_if_a_membership_change_was_given_up() {
     let (mut journal, case) = (hunt(&[]), CaseDraft::parse(["raft"]).unwrap().resolve().unwrap());
     let mut observed = Observation::without_history(case, CaseOutcome::Valid);
-    for (is_abandoned, ending) in [(false, Ending::Valid), (true, Ending::Unknown)] {
-        observed.has_abandoned_removal = is_abandoned;
+    for (error, ending) in [(None, Ending::Valid), (Some("./leave.sh exited"), Ending::Unknown)] {
+        observed.abandoned_removal = error.map(String::from);
         journal.count_case(&mut observed, "".as_ref());
         assert_eq!(journal.ending(), ending);
     }
+    assert!(journal.results("".as_ref()).contains("kept failing: ./leave.sh exited"));
 }
 
 #[test]

@@ -20,6 +20,7 @@ use crate::strategies::{DISCOVERY, Knowledge};
 use checkers_core::reason::Reason;
 use checkers_core::verdict::unknown_reasons;
 use harness_config::exit::Failure;
+use harness_config::terminal::screen::harmless_sentence;
 use harness_config::terminal::shell;
 use harness_run::executor::Cost;
 use harness_store::{origin, write_whole};
@@ -215,12 +216,8 @@ impl Journal {
             let command = shell::command(&observed.case.portable_words());
             self.add_warning(Reason::NotRecovered, &format!("a node stayed down in: {command}"));
         }
-        if observed.has_abandoned_removal && !observed.has_failed() {
-            self.unrecovered += 1;
-            self.add_warning(
-                Reason::NotRecovered,
-                "`leave` or `join` of [membership] kept failing",
-            );
+        if let Some(error) = observed.abandoned_removal.clone().filter(|_| !observed.has_failed()) {
+            self.count_abandoned_removal(&error, observed, directory);
         }
         let is_its_step =
             |it: &&mut Listed| it.entry.scenario == observed.case.spec.scenario.as_slice();
@@ -241,8 +238,12 @@ impl Journal {
         self.has_retried = self.has_retried.max(observed.has_retried);
         self.otherwise_passed += u64::from(observed.has_otherwise_passed());
         let new = self.tally.reasons.keys().find(|reason| !known.contains_key(*reason));
+        // One such case can make the hunt `unknown`, which then refers to its run.
+        let has_new_code = unknown_reasons(&observed.judgements)
+            .into_iter()
+            .any(|code| !self.reason_codes.contains_key(&code));
         if let Some(reason) = new
-            && (self.examples.len() < EXAMPLES_MAX || observed.has_stayed_down())
+            && (self.examples.len() < EXAMPLES_MAX || observed.has_stayed_down() || has_new_code)
         {
             self.examples.extend(observed.keep(directory).map(|run| (reason.clone(), run)));
         }
@@ -254,6 +255,27 @@ impl Journal {
             codes.insert(Reason::DiskLimit, 1);
         }
         add_counts(&mut self.reason_codes, codes);
+    }
+
+    fn count_abandoned_removal(
+        &mut self,
+        error: &str,
+        observed: &mut Observation,
+        directory: &Path,
+    ) {
+        self.unrecovered += 1;
+        if self.unrecovered > EXAMPLES_MAX as u64 {
+            return;
+        }
+        let run = observed.keep(directory);
+        let place = run.as_ref().map(|run| format!("; see {run} in the hunt's directory"));
+        let text = format!(
+            "`leave` or `join` of [membership] kept failing: {}{}",
+            harmless_sentence(error),
+            place.unwrap_or_default()
+        );
+        self.add_warning(Reason::NotRecovered, &text);
+        self.examples.extend(run.map(|run| (text, run)));
     }
 
     /// The directories below `runs` that have to stay.

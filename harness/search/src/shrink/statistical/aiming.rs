@@ -2,6 +2,7 @@
 
 use super::Shrinker;
 use crate::analysis::recipe::Recipe;
+use crate::space::event_relations::anchor_of;
 use checkers_core::sorting::SharedSort;
 use harness_run::verdict::injected::{EVENT_WITHIN_MS_MIN, TimedStep};
 use nemesis::registry::{self, Verb};
@@ -26,6 +27,28 @@ impl Shrinker<'_> {
         counts.shared_sort_by_key(|it| it.times);
         counts.truncate(AIMS_MAX);
         counts
+    }
+
+    /// Each has the last step at a frequent event at one of the first occurrences since its anchor.
+    pub(super) fn anchored_steps(&self, recipe: &Recipe) -> Vec<Recipe> {
+        let anchored = |(position, step): (usize, &TimedStep)| {
+            let step = step.kind.event_step().filter(|it| !it.while_starting)?;
+            let anchor = anchor_of(&self.original.events.events, &step.event)?;
+            let step = EventStep { anchor: Some(anchor.clone()), context: None, ..step.clone() };
+            Some((position, step))
+        };
+        let Some((position, step)) = recipe.steps.iter().enumerate().rev().find_map(anchored)
+        else {
+            return Vec::new();
+        };
+        let at_occurrence = |skipped| {
+            let mut variant = recipe.clone();
+            let within_ms = step.within_ms.max(EVENT_WITHIN_MS_MIN);
+            variant.steps[position].kind =
+                StepKind::AtEvent(EventStep { skipped, within_ms, ..step.clone() });
+            variant
+        };
+        (0..AIMS_MAX as u32).map(at_occurrence).collect()
     }
 
     /// Each has one error in place of the last fault that fails operations at random.

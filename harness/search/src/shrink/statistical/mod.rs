@@ -114,6 +114,7 @@ impl<'a> Shrinker<'a> {
                 Self::turn_into_steps,
                 Self::weaken_steps,
                 Self::measure_rate,
+                Self::find_needed_events,
                 Self::extend_measurement,
             ]
         } else if self.best.case.is_simulated() {
@@ -125,6 +126,7 @@ impl<'a> Shrinker<'a> {
                 Self::weaken_steps,
                 Self::remove_functions,
                 Self::measure_rate,
+                Self::find_needed_events,
                 Self::extend_measurement,
                 Self::reduce_requests,
             ]
@@ -141,6 +143,7 @@ impl<'a> Shrinker<'a> {
                 Self::make_reliable,
                 Self::lengthen_run_without_faults,
                 Self::return_to_reliable,
+                Self::find_needed_events,
                 Self::extend_measurement,
             ]
         };
@@ -233,6 +236,11 @@ impl Judge<'_> {
             // The replay that confirms it may have been cut short.
             Ok(observed) if case.is_simulated() && !observed.replays() && (stop.is_late)() => {
                 Trial::Abandoned
+            }
+            // Nodes that disagree may only lag, so the short deadline would accuse them wrongly.
+            Ok(observed) if is_quick && observed.has_disagreeing_nodes() => {
+                drop(observed);
+                self.run(case, false, stop)
             }
             observed => observed.ok().and_then(|it| self.failure_in(it, is_quick)).into(),
         }

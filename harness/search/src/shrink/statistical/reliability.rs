@@ -91,7 +91,7 @@ impl Shrinker<'_> {
         }
     }
 
-    fn best_recipe(&self) -> Recipe {
+    pub(super) fn best_recipe(&self) -> Recipe {
         Recipe { rounds: self.best_rounds, ..self.recipe.clone() }
     }
 
@@ -191,9 +191,10 @@ impl Shrinker<'_> {
     /// The same faults in forms that depend less on luck.
     pub(super) fn likelier_variants(&self, recipe: &Recipe) -> Vec<Recipe> {
         let at_once = Recipe { ends_at_once: true, ..recipe.clone() };
-        let mut variants =
-            [self.aimed_errors(recipe), vec![at_once.clone()], self.aimed_crashes(&at_once)]
-                .concat();
+        let mut variants = self.anchored_steps(recipe);
+        variants.extend(self.aimed_errors(recipe));
+        variants.push(at_once.clone());
+        variants.extend(self.aimed_crashes(&at_once));
         // Nodes that others use get no more load than was asked for.
         if !self.runner.has_shared_nodes() {
             if self.symptom.is_of_lost_writes() {

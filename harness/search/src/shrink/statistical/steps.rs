@@ -3,6 +3,7 @@
 use super::reliability::{MEASURED_RUNS, SCREENED_RUNS};
 use super::{Mode, Shrinker};
 use crate::analysis::recipe::Recipe;
+use crate::analysis::symptom::Cause;
 use crate::findings::rate::Rate;
 use crate::shrink::ddmin;
 use checkers_core::sorting::SharedSort;
@@ -14,6 +15,9 @@ use std::cmp::Reverse;
 
 /// So many faults near the evidence are tried alone.
 const SUSPECTS_MAX: usize = 6;
+
+/// An event is needed if so many runs pass that have its fault at a fixed time instead.
+const RUNS_WITHOUT_EVENT: usize = 4;
 
 impl Shrinker<'_> {
     /// Drops the faults after the one that decides. A simulated run stays the same until then, so
@@ -155,6 +159,35 @@ impl Shrinker<'_> {
         if self.recipe.is_simulated() {
             self.adopt_first(&[Recipe { ends_at_once: true, ..self.recipe.clone() }], 1);
         }
+    }
+
+    /// Finds the steps that fail only at their events. Those tell the finding from other bugs with
+    /// the same evidence, which a message of the system does by itself.
+    pub(super) fn find_needed_events(&mut self) {
+        if self.rate.failed == 0 || self.symptom.has_message() || self.recipe.is_rewound() {
+            return;
+        }
+        let mut recipe = self.best_recipe();
+        for position in 0..recipe.steps.len() {
+            let Some(event) = Cause::of(&recipe.steps[position]).event_name() else { continue };
+            let is_needed = match without_event(&recipe, position) {
+                Some(timed) => self.always_passes(&timed),
+                None => recipe.steps[position].is_at_startup(),
+            };
+            if is_needed && !recipe.needed_events.contains(&event) {
+                recipe.needed_events.push(event);
+            }
+        }
+        self.needs_more_time |= self.trials.was_cut_short;
+        if !recipe.needed_events.is_empty() {
+            self.adopt_recipe(&recipe, None, self.rate);
+        }
+    }
+
+    fn always_passes(&mut self, recipe: &Recipe) -> bool {
+        let tries = Vec::from_iter((0..RUNS_WITHOUT_EVENT).map(|number| recipe.in_try(number)));
+        let (runs, failures) = self.run_recipes(&tries, Mode::UntilFailure);
+        runs == tries.len() && failures.is_empty()
     }
 
     /// A crash state has at most two faults already. They become steps if those fail as well, which

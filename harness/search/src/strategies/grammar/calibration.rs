@@ -47,6 +47,9 @@ impl Grammar {
         let mut profile = Profile::new(&calm.case, &self.faults, &calm.events, has_leader)?;
         profile.warm_up_ms += calm.first_write_ms.unwrap_or(0);
         profile.slowest_operation_ms = calm.slowest_operation_ms;
+        if self.has_form(Form::Sweep) {
+            profile.opening = super::broad_points::opening_steps(&calm.case, &profile);
+        }
         let has_power_failures = profile.allows_step(Verb::POWER_OFF.on_one);
         if self.name == "crash-states" && !has_power_failures {
             let why = "--faults excludes them, or the environment lacks them (tribunal doctor)";

@@ -7,11 +7,13 @@
 //! ```
 
 mod actions;
+mod broad_points;
 mod calibration;
 mod dimensions;
 mod discovery;
 mod events;
 mod maintenance;
+mod points;
 mod recording;
 mod rows;
 mod settings;
@@ -35,6 +37,7 @@ use crate::analysis::symptom::Cause;
 use crate::space::admission::Admission;
 use crate::space::profile::{DEFAULT_FAULTS, Profile, is_damage, validate_faults};
 use crate::strategies::corpus::Entry;
+use broad_points::LoadPair;
 use dimensions::{Data, Load, Picker};
 use harness_case::{CaseDraft, TestCase, settings_of};
 use harness_config::exit::Failure;
@@ -44,12 +47,13 @@ use harness_run::verdict::run_checks;
 use nemesis::registry;
 use nemesis::scenario::Roster;
 use nemesis::scenario::step::StepKind;
+use points::{Place, Point, Stage};
 use rows::{Form, PLAN, ROWS, Row};
 use std::time::Duration;
 use targets_core::seed::Seed;
 use targets_systems::catalogue::Interface;
 use witness::{Configuration, Witness};
-use work_list::{Assignment, Place, Point};
+use work_list::Assignment;
 use writer::Writer;
 
 /// What `--time` leaves beyond the steps. It ends a case whose steps wait for a leader in vain.
@@ -154,7 +158,7 @@ impl Grammar {
         row: &Row,
         seed: Seed,
         knowledge: &mut Knowledge,
-        avoided: &[Cause],
+        mut avoided: &[Cause],
     ) -> Option<Result<TestCase, Failure>> {
         let Knowledge {
             profile, coverage, crash_states, corpus, rows, free_bytes, work_list, ..
@@ -167,8 +171,13 @@ impl Grammar {
             Form::Mutation => Some(picker.stream.pick(&corpus.entries)?),
             _ => None,
         };
-        let drawn =
-            Configuration { seed: parent.map_or(seed.0, |it| it.seed), load, data, extreme: None };
+        let drawn = Configuration {
+            seed: parent.map_or(seed.0, |it| it.seed),
+            load,
+            data,
+            extreme: None,
+            shape: None,
+        };
         let (mut configuration, mut points, mut load_ms) = (Some(drawn), Vec::new(), None);
         match row.form {
             Form::Discovery => {
@@ -186,8 +195,14 @@ impl Grammar {
                 });
                 configuration = match first.place {
                     Place::Call(.., of_call) => of_call,
+                    // The user's own settings, as in a run.
+                    Place::Opening(_) => None,
+                    Place::Load(pair) => Some(pair.configuration(seed.0)),
                     _ => witness.map_or(configuration, |it| it.configuration),
                 };
+                if first.stage() == Stage::Opening {
+                    avoided = &[];
+                }
                 if witness.is_none() {
                     points.retain(|it| {
                         it.witness().is_none_or(|it| {
@@ -198,6 +213,11 @@ impl Grammar {
             }
             // The moments are known to occur under the settings of the calibration.
             Form::WeakMoments => configuration = None,
+            // Every other recording takes the next pair.
+            Form::Recording if work_list.recordings % 2 == 1 => {
+                let mut pairs = LoadPair::all(profile).into_iter().rev().cycle();
+                configuration = Some(pairs.nth(work_list.recordings / 2)?.configuration(seed.0));
+            }
             Form::Recording if !picker.one_in(3) => {
                 let witness = work_list.draw_witness(&mut picker.stream);
                 configuration = witness.map_or(configuration, |it| it.configuration);
@@ -235,7 +255,9 @@ impl Grammar {
             .unwrap_or(profile.first_write_ms() + drawn_ms.max(3 * writer.failover_ms));
         // The first try of a point needs the conditions under which its event was seen.
         let may_mix = matches!(row.form, Form::Steps | Form::UniformSteps | Form::Contention)
-            || points.first().is_some_and(|it| it.is_repeated);
+            || points
+                .first()
+                .is_some_and(|it| it.is_repeated && it.stage() != Stage::ClusterChanges);
         let length_ms = length_ms + if may_mix { writer.mix_cluster() } else { 0 };
         match row.form {
             Form::Upgrade => writer.write_upgrade()?,
@@ -251,10 +273,9 @@ impl Grammar {
             Form::Sweep => {
                 let usual_ms = if rows.has_verdict() { 2 * length_ms } else { length_ms / 2 };
                 let length_ms = self.run_time_ms.unwrap_or(usual_ms);
-                for point in writer.sweep(&points, work_list, length_ms)? {
-                    let event = point.witness().map(|it| it.event.in_step(it.while_starting));
-                    assignment.points.push((point.name.clone(), event));
-                }
+                assignment
+                    .points
+                    .extend(writer.sweep(&points, work_list, length_ms)?.into_iter().cloned());
             }
             Form::WeakMoments => {
                 writer.crash_at_weak_moments()?;
@@ -292,9 +313,10 @@ impl Grammar {
         draft.spec.seed = Some(seed.0);
         let case = self.admission.admit_within(draft, *free_bytes);
         work_list.discoveries += usize::from(assignment.is_discovery);
+        work_list.recordings += usize::from(row.form == Form::Recording);
         match &case {
             Ok(_) => _ = work_list.assignments.insert(seed.0, assignment),
-            Err(_) => assignment.points.iter().for_each(|it| work_list.count_miss(&it.0)),
+            Err(_) => assignment.points.iter().for_each(|it| work_list.count_miss(&it.name)),
         }
         Some(case)
     }
@@ -366,10 +388,12 @@ impl Strategy for Grammar {
         let profile = knowledge.profile.as_ref().expect("calibration comes first");
         let needs_plan =
             profile.needing_a_plan().any(|it| !knowledge.coverage.planned_values.contains(it.0));
+        let stage = knowledge.work_list.waiting_stage(profile, known);
         let shares = self
             .rows
             .iter()
-            .filter(|it| !needs_plan && (it.form != Form::Mutation || knowledge.uses_corpus));
+            .filter(|it| !needs_plan && (it.form != Form::Mutation || knowledge.uses_corpus))
+            .filter(|it| stage != Some(Stage::Opening) || it.form == Form::Sweep);
         let shares = shares.map(|row| (row.name, self.share_of(row, profile, knowledge), *row));
         let mut stream = seed.stream("draws");
         // A cause may also trigger another bug, so a few cases do not avoid it.
@@ -381,7 +405,7 @@ impl Strategy for Grammar {
             });
             knowledge.rows.take_turn(row.name, case.is_some());
             if let Some(case) = case {
-                let boost = self.boost_of(row, knowledge);
+                let boost = self.boost_of(row, knowledge, stage);
                 knowledge.rows.boost_turn(row.name, boost);
                 return Ok(Proposal { case, row: Some(row.name) });
             }

@@ -2,7 +2,7 @@
 
 use super::Grammar;
 use super::dimensions::{Data, Load};
-use super::witness::{Configuration, Extreme};
+use super::witness::{Configuration, Extreme, Shape};
 use crate::space::profile::Profile;
 use crate::strategies::swarm::{self, weighted};
 use harness_case::{CaseDraft, TestCase};
@@ -14,15 +14,19 @@ use targets_core::seed::{Seed, Stream};
 use targets_systems::catalogue::Interface;
 use workloads::catalogue::{WorkloadOption, that_fit};
 
+/// The most operations per second that a case gets.
+const FULL_RATE: u32 = 1900;
+
 impl Grammar {
     /// A case without faults. The seed alone decides its workload and its system's settings.
     pub(super) fn draw_settings(
         &self,
-        Configuration { seed, load, data, extreme }: Configuration,
+        Configuration { seed, load, data, extreme, shape }: Configuration,
         profile: &Profile,
     ) -> Result<TestCase, Failure> {
+        let is_random = extreme.is_none() && shape.is_none();
         let (case, mut stream) =
-            (self.draw_system(Seed(seed), extreme)?, Seed(seed).stream("load"));
+            (self.draw_system(Seed(seed), extreme, is_random)?, Seed(seed).stream("load"));
         let mut loaded = case.draft();
         self.draw_load(&mut loaded.spec, load, &mut stream);
         // Clients that wait for a node that is away observe nothing.
@@ -33,7 +37,7 @@ impl Grammar {
         if let Some(shortest_ms) = profile.slowest_operation_ms.map(|ms| (8 * ms).max(200))
             && shortest_ms < usual_ms
             && load != Load::Heavy
-            && extreme.is_none()
+            && is_random
             && !profile.is_exclusive
             && has_cheap_clients(&case)
         {
@@ -42,7 +46,9 @@ impl Grammar {
         }
         let mut shaped = loaded.clone();
         draw_data(&mut shaped.spec, &case, data, profile, &mut stream);
-        if let Some(extreme) = extreme {
+        if let Some(shape) = shape {
+            self.apply_shape(&mut shaped.spec, shape, &case, profile);
+        } else if let Some(extreme) = extreme {
             let largest = profile
                 .value_bytes_max
                 .filter(|_| extreme.has_large_values() && case.supports_value_size());
@@ -51,7 +57,7 @@ impl Grammar {
             shaped.spec.rate = Some(self.scaled(if load == Load::Heavy { 1000 } else { 200 }));
         }
         // Some operations hide what others expose (swarm testing, Groce et al. 2012).
-        if case.may_omit_functions() && extreme.is_none() && stream.below(2) == 0 {
+        if case.may_omit_functions() && is_random && stream.below(2) == 0 {
             let omitted = case.workload.functions.iter().copied().filter(|_| stream.below(3) == 0);
             let (omitted, mut subset) = (Vec::from_iter(omitted).join(","), shaped.clone());
             set_unless_given(&mut subset.spec, WorkloadOption::WITHOUT.name, &omitted);
@@ -63,7 +69,12 @@ impl Grammar {
         self.admission.admit(shaped).or_else(|_| self.admission.admit(loaded))
     }
 
-    fn draw_system(&self, seed: Seed, extreme: Option<Extreme>) -> Result<TestCase, Failure> {
+    fn draw_system(
+        &self,
+        seed: Seed,
+        extreme: Option<Extreme>,
+        may_change_workload: bool,
+    ) -> Result<TestCase, Failure> {
         let (CaseDraft { system, mut spec }, mut stream) =
             (self.base.clone(), seed.stream("system"));
         spec.seed = Some(seed.0);
@@ -89,7 +100,7 @@ impl Grammar {
         spec.nodes = stream.pick(&sizes).copied().unwrap_or(spec.nodes);
         // The first workload shows most, and another one may not take its flags.
         let mut others = that_fit(system.target);
-        others.retain(|it| it.name != spec.workload && extreme.is_none());
+        others.retain(|it| it.name != spec.workload && may_change_workload);
         let other = stream.pick(&others).filter(|_| stream.below(3) == 0).and_then(|it| {
             let spec = CaseSpec { workload: it.name.to_owned(), ..spec.clone() };
             self.admission.admit(CaseDraft { system, spec }).ok()
@@ -97,12 +108,27 @@ impl Grammar {
         other.map_or_else(|| self.admission.admit(CaseDraft { system, spec }), Ok)
     }
 
+    fn apply_shape(&self, spec: &mut CaseSpec, shape: Shape, case: &TestCase, profile: &Profile) {
+        let largest = profile.value_bytes_max.filter(|_| case.supports_value_size());
+        let (rate, smallest) = match shape {
+            Shape::ContendedKey => (FULL_RATE, None),
+            Shape::LargeValues => (200, largest.map(|bytes| bytes / 16)),
+            Shape::LongLivedKeys => (200, Some(16)),
+        };
+        (spec.rate, spec.value_size) = (Some(self.scaled(rate)), smallest.zip(largest));
+        spec.clients = 10;
+        // A size follows from its value, so only a key with many values has many sizes.
+        if shape == Shape::LongLivedKeys && case.workload.has(WorkloadOption::OPS_PER_KEY.name) {
+            spec.ops_per_key = (1000, 2000);
+        }
+    }
+
     fn draw_load(&self, spec: &mut CaseSpec, load: Load, stream: &mut Stream) {
         // The CPU time of a small server's case is nearly proportional to its requests.
         let rate = match load {
             Load::Bursts => stream.spread(16, 160),
             Load::Steady => stream.spread(50, 390),
-            Load::Heavy => stream.spread(1000, 1900),
+            Load::Heavy => stream.spread(1000, FULL_RATE.into()),
         } as u32;
         spec.rate = Some(if load == Load::Bursts { rate } else { self.scaled(rate) });
         spec.idle_rate = (load == Load::Bursts).then_some(10 + rate / 8);

@@ -1,6 +1,7 @@
 //! Adapts the shares of the rows to the system, and to how far the hunt has got. Pure.
 
 use super::dimensions::Effect;
+use super::points::Stage;
 use super::rows::{Form, Row};
 use super::{Grammar, Knowledge};
 use crate::space::fault_admission::intercepts;
@@ -13,6 +14,8 @@ use std::collections::BTreeSet;
 /// has untried points. With replicas, most bugs need several faults, and the list is much longer.
 const DISCOVERY_BOOST: [u64; 2] = [40, 6];
 const LIST_BOOST: [u64; 2] = [8, 2];
+/// The same while points without an event wait, which are few.
+const BROAD_BOOST: [u64; 2] = [16, 12];
 /// Crash states find missing syncs much sooner than live power failures, so they keep up.
 const RECORDING_BOOST: [u64; 2] = [4, 1];
 /// The share of weak moments until so many cases have tried them. They fail soon or never.
@@ -36,9 +39,11 @@ impl Grammar {
         &self,
         row: &Row,
         Knowledge { work_list, profile, .. }: &Knowledge,
+        waiting_stage: Option<Stage>,
     ) -> u64 {
         let progress = || work_list.progress(profile.as_ref()?);
         let boosts = match row.form {
+            Form::Sweep if waiting_stage.is_some() => BROAD_BOOST,
             Form::Sweep => LIST_BOOST,
             Form::Recording => RECORDING_BOOST,
             _ => return 1,

@@ -3,13 +3,16 @@
 
 use super::actions::{action_of, torn_crash};
 use super::dimensions::{Aftermath, Effect, Ending, Span, Trigger, Victim};
+use super::points::{BRIEF_ERROR_MS, Place, Point, is_brief_error};
 use super::rows::at_once;
-use super::witness::{Provocation, Witness};
-use super::work_list::{BRIEF_ERROR_MS, Place, Point, WorkList, is_brief_error};
+use super::witness::{Provocation, Shape, Witness};
+use super::work_list::WorkList;
 use super::writer::{Choice, STEPS_MAX, Writer};
 use crate::space::calls;
 use crate::space::fault_admission::intercepts;
 use checkers_core::service::calls::Call;
+use nemesis::registry::Feature;
+use nemesis::scenario::Audit;
 use nemesis::scenario::step::{Action, EventStep, StepKind, Target};
 use targets_core::connections::{ConnectionEffect, Replies};
 
@@ -24,6 +27,9 @@ const POINTS_PER_SCENARIO: usize = 4;
 
 /// A node that survives an I/O error may handle it only after a back-off.
 const ERROR_HANDLING_MS: u64 = 1500;
+
+/// How long the load of a pair runs.
+const LOAD_MS: u64 = 3000;
 
 /// A stored scenario is cut after so long.
 const REPLAY_MS_MAX: u64 = 30_000;
@@ -74,8 +80,11 @@ impl Writer<'_> {
             }
         }
         written.first()?;
+        // A crash leaves operations without a result, which are slow to check on a single key.
+        let stores_data =
+            matches!(points[0].place, Place::Load(it) if it.shape != Shape::ContendedKey);
         // The last crash shows what the nodes have stored, and is a fault even if no event comes.
-        let is_ended = provocation.is_some()
+        let is_ended = (provocation.is_some() || stores_data)
             && [&[Effect::Crash], &[Effect::Outage], &[Effect::Named]].into_iter().any(|effect| {
                 self.write(&[at_once(effect, &[], &[])], 0, Aftermath::Rest, Ending::Plain)
                     .is_some()
@@ -86,6 +95,12 @@ impl Writer<'_> {
 
     fn append_point(&mut self, point: &Point) -> Option<()> {
         match &point.place {
+            Place::Opening(step) => self.append_opening(step),
+            Place::ClusterChange(fault) => self.append_cluster_change(fault),
+            Place::Load(_) => {
+                self.wait(LOAD_MS.min(self.longest_ms));
+                Some(())
+            }
             Place::Anywhere => self.append_alone(&action_of(&point.name, &self.roster)?),
             Place::Call(call, effect, _) => self.append_at_call(call, *effect, point.is_repeated),
             Place::Event(witness, step) => {
@@ -93,6 +108,36 @@ impl Writer<'_> {
                 self.append_at_event(&step, witness)
             }
         }
+    }
+
+    fn append_opening(&mut self, text: &str) -> Option<()> {
+        let mut step = StepKind::parse(text, &self.roster)?;
+        // Nothing can happen while all nodes are off, but they need writes to lose.
+        let (lead_ms, span) = match step.action()?.0.stops_node() {
+            true => (self.profile.warm_up_ms - self.profile.first_write_ms(), Span::Brief),
+            false => (0, Span::Seconds),
+        };
+        step.set_length_ms(self.draw_ms(span).max(20));
+        self.admit(&step)?;
+        self.wait(lead_ms.min(self.longest_ms));
+        self.append_fault(step);
+        Some(())
+    }
+
+    /// An upgrade goes on until every node has had it. Only a restart shows what they have stored.
+    fn append_cluster_change(&mut self, fault: &str) -> Option<()> {
+        let action = action_of(fault, &self.roster)?;
+        let changes = self.admission.settings.remaining_changes();
+        self.append_alone(&action)?;
+        self.heal(true);
+        if action.uses(Feature::Upgrade) {
+            (1..changes).map_while(|_| self.change_one_node()).for_each(drop);
+        }
+        self.wait(200);
+        if self.audit(Audit::Restart).is_none() {
+            self.fill_slots(&[at_once(&[Effect::Crash], &[Victim::Any], &[Span::Instant])]);
+        }
+        Some(())
     }
 
     fn append_alone(&mut self, action: &Action) -> Option<()> {

@@ -228,10 +228,10 @@ fn every_point_is_tried_under_its_own_configuration_or_is_listed_as_unreachable(
         }
         let profile = knowledge.profile.as_ref().unwrap();
         let progress = knowledge.work_list.progress(profile).unwrap();
-        // Three events have four points at each of two occurrences.
+        // Three events have four points at each of two occurrences, and three loads have one.
         assert_eq!(
             (progress.total, progress.tried),
-            (24 + profile.faults.len(), progress.total - 8),
+            (24 + 3 + profile.faults.len(), progress.total - 8),
             "{progress:?}"
         );
         assert!(
@@ -256,10 +256,7 @@ fn each_kind_of_call_is_a_point_until_a_fault_has_hit_it() {
     let (grammar, mut knowledge) = calibrated_with(roles, "--faults lost-replies");
     let mut seen =
         Observation::without_history(grammar.base.clone().resolve().unwrap(), CaseOutcome::Valid);
-    let call = |name: &str, faults| {
-        json!({"caller": "api", "server": "db", "name": name, "count": 9, "distinct_requests": 1,
-            "faults": faults})
-    };
+    let call = |name: &str, faults| json!({"caller": "api", "server": "db", "name": name, "count": 9, "faults": faults});
     let calls = [
         call("COMMIT", json!({})),
         call("SELECT", json!({"lost-replies": 1})),
@@ -269,14 +266,88 @@ fn each_kind_of_call_is_a_point_until_a_fault_has_hit_it() {
     grammar.observe(&seen, &mut knowledge);
     let profile = knowledge.profile.clone().unwrap();
     let progress = knowledge.work_list.progress(&profile).unwrap();
-    assert_eq!(progress.remaining, ["lost-replies", "COMMIT from api to db: lost-replies"]);
+    let of_faults = Vec::from_iter(progress.remaining.iter().filter(|it| it.contains("lost")));
+    assert_eq!(of_faults, ["lost-replies", "COMMIT from api to db: lost-replies"]);
 
     let endless = Vec::from_iter((0..300).map(|it| call(&format!("GET{it}"), json!({}))));
     seen.calls = serde_json::from_value(json!({"calls": endless})).unwrap();
     let mut list = knowledge.work_list.clone();
     list.observe(&seen, true);
-    assert!(list.progress(&profile).is_some_and(|it| it.is_truncated && it.total == 201));
+    assert!(list.progress(&profile).is_some_and(|it| it.is_truncated && it.total == 204));
     assert!(faults_of(&first_cases(30, (grammar, knowledge), &[])).concat().contains("COMMIT"));
+}
+
+#[test]
+fn the_list_goes_from_broad_points_to_events_and_pairs_each_load_with_the_extreme_settings() {
+    let table = "[system.environment]\nVERSION = '{vary:v}'\nLIMIT = '{vary:limit}'\n\
+                 [vary]\nv = { path = ['1', '2'] }\nlimit = [50, 1, 100]";
+    let (grammar, mut knowledge) = calibrated_with(table, "");
+    let profile = knowledge.profile.as_mut().unwrap();
+    profile.opening = vec!["power-off all".to_owned()];
+    let row = ROWS.iter().find(|it| it.form == Form::Sweep).unwrap();
+    let (mut stages, mut cases) = (Vec::new(), Vec::new());
+    for seed in 0..60 {
+        let Some(case) = grammar.draw(row, Seed(seed), &mut knowledge, &[]) else { continue };
+        let points = &knowledge.work_list.assignments[&seed].points;
+        stages.extend(points.iter().filter(|it| !it.is_repeated).map(super::Point::stage));
+        let seen = play(Proposal { case: case.unwrap(), row: Some(row.name) });
+        grammar.observe(&seen, &mut knowledge);
+        cases.push(seen.case.clone());
+    }
+    stages.dedup();
+    assert!(stages.len() == 5 && stages.is_sorted(), "{stages:?}");
+    let upgrade =
+        |steps: &String| steps.matches("upgrade").count() == 3 && steps.contains("audit restart");
+    assert!(faults_of(&cases).iter().any(upgrade));
+    for limit in ["1", "100"] {
+        let mut specs = cases
+            .iter()
+            .map(|it| &it.spec)
+            .filter(|it| it.vary.get("limit").is_some_and(|it| it == limit));
+        assert!(specs.clone().any(|it| (it.keys, it.rate) == (Some(1), Some(1900))));
+        assert!(specs.clone().any(|it| it.value_size == Some((1 << 10, 16 << 10))));
+        assert!(specs.any(|it| it.ops_per_key.0 >= 1000));
+    }
+}
+
+#[test]
+fn the_first_writes_of_a_new_file_are_points() {
+    use crate::space::event_relations::tests::count;
+    let (grammar, mut knowledge) = calibrated("--nodes 1");
+    let mut seen =
+        Observation::without_history(grammar.base.clone().resolve().unwrap(), CaseOutcome::Valid);
+    seen.events.events =
+        ["before write wal", "after write wal"].map(|it| count(it, 90, &[])).into();
+    seen.events.events.push(count("before create wal", 3, &[]));
+    grammar.observe(&seen, &mut knowledge);
+    let text = faults_of(&first_cases(100, (grammar, knowledge), &[])).join("\n");
+    let steps = r"before 2nd write wal since create wal[^;]+fail";
+    assert!(regex::Regex::new(steps).unwrap().is_match(&text), "{text}");
+}
+
+#[test]
+fn the_files_of_a_dependency_get_few_cases() {
+    let roles = "[roles.api]\n[roles.db]\nclients = false\nport = 5432\n";
+    let (grammar, mut knowledge) = calibrated_with(roles, "");
+    let mut seen =
+        Observation::without_history(grammar.base.clone().resolve().unwrap(), CaseOutcome::Valid);
+    let call = json!({"caller": "api", "server": "db", "name": "BEGIN", "count": 9, "faults": {}});
+    seen.calls = serde_json::from_value(json!({"calls": [call]})).unwrap();
+    seen.events.events.extend((0..100).map(|number| sync_of(&number.to_string())));
+    let database = targets_core::links::NodeId(seen.case.spec.nodes - 1);
+    seen.events.events.iter_mut().for_each(|it| it.nodes = vec![database]);
+    grammar.observe(&seen, &mut knowledge);
+    let row = ROWS.iter().find(|it| it.form == Form::Sweep).unwrap();
+    let mut at_files = 0;
+    for seed in 0..100 {
+        let Some(case) = grammar.draw(row, Seed(seed), &mut knowledge, &[]) else { continue };
+        at_files +=
+            usize::from(knowledge.work_list.assignments[&seed].points[0].witness().is_some());
+        let mut seen = play(Proposal { case: case.unwrap(), row: Some(row.name) });
+        seen.events.events.clear();
+        grammar.observe(&seen, &mut knowledge);
+    }
+    assert!((1..25).contains(&at_files), "{at_files}");
 }
 
 #[test]

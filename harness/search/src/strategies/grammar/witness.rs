@@ -3,9 +3,12 @@
 use super::dimensions::{Data, Load};
 use crate::analysis::observation::Observation;
 use crate::analysis::symptom::Cause;
+use crate::space::event_relations::anchor_of;
 use serde::{Deserialize, Serialize};
 use std::cmp::Reverse;
-use targets_core::events::{Event, EventCount};
+use std::collections::BTreeSet;
+use targets_core::events::{Event, EventCount, FileOperation};
+use targets_core::links::NodeId;
 
 /// Waiting for an event that comes this often costs less than the fault itself.
 const FREQUENT_MS: u64 = 500;
@@ -20,6 +23,16 @@ pub(super) struct Configuration {
     pub(super) load: Load,
     pub(super) data: Data,
     pub(super) extreme: Option<Extreme>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) shape: Option<Shape>,
+}
+
+/// Load and data that random draws seldom combine with a given setting.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) enum Shape {
+    ContendedKey,
+    LargeValues,
+    LongLivedKeys,
 }
 
 /// The configurations with which discovery begins.
@@ -57,6 +70,12 @@ pub(super) struct Witness {
     kinds: usize,
     /// Whether the last case that used it lacked the event.
     pub(super) is_stale: bool,
+    /// Whether only nodes that a service calls, such as its database, had this file operation.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(super) is_of_dependency: bool,
+    /// The frequent operations on its file that it is the anchor of.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub(super) anchored: BTreeSet<FileOperation>,
 }
 
 impl Witness {
@@ -90,6 +109,8 @@ impl Witness {
                     .is_some_and(|it| it.data == Data::Growing && it.load != Load::Heavy),
             kinds: seen.events.events.len(),
             is_stale: false,
+            is_of_dependency: event.is_of_file() && are_dependencies(&count.nodes, seen),
+            anchored: anchored_operations(count, &seen.events.events),
             event,
             while_starting,
             configuration,
@@ -118,4 +139,22 @@ impl Witness {
             && (self.provocation == other.provocation
                 || self.interval_ms().and(other.interval_ms()).is_some())
     }
+}
+
+/// Whether each of these nodes serves calls of other nodes, and none of the clients.
+fn are_dependencies(nodes: &[NodeId], seen: &Observation) -> bool {
+    let Some(calls) = seen.calls.as_ref().filter(|_| !nodes.is_empty()) else { return false };
+    let labels = seen.case.roster().labels;
+    nodes.iter().all(|node| {
+        let role = labels.get(usize::from(node.0)).map(|it| &it.role);
+        node.0 >= seen.case.client_nodes() && calls.calls.iter().any(|it| Some(&it.server) == role)
+    })
+}
+
+fn anchored_operations(count: &EventCount, all: &[EventCount]) -> BTreeSet<FileOperation> {
+    let Event::File { path, .. } = &count.event else { return BTreeSet::new() };
+    let is_anchored = |operation: &FileOperation| {
+        !count.while_starting && anchor_of(all, &operation.last_event(path)) == Some(&count.event)
+    };
+    [FileOperation::Write, FileOperation::Fsync].into_iter().filter(is_anchored).collect()
 }

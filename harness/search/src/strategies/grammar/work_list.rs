@@ -1,24 +1,19 @@
 //! The fault points of a system, and which of them have been tried. Pure.
-//!
-//! A fault point is an action at one occurrence of an event, a fault of one kind of call, or an
-//! allowed fault by itself.
 
+use super::points::{self, Place, Point, Stage};
+use super::points::{is_brief_error, is_storage_error, name_at_call, name_of};
 use super::witness::{Configuration, Witness};
 use crate::analysis::observation::Observation;
 use crate::analysis::symptom::Cause;
 use crate::space::calls;
-use crate::space::coverage::action_label;
 use crate::space::profile::Profile;
 use checkers_core::service::calls::Call;
 use harness_config::shard::Shard;
 use harness_run::executor::outcome::CaseOutcome;
-use nemesis::registry::name_of_connection_fault;
-use nemesis::scenario::step::{Action, EventStep, Target};
 use serde::{Deserialize, Serialize};
 use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet};
 use targets_core::connections::{ConnectionEffect, Replies};
-use targets_core::events::{Event, FileOperation};
 use targets_core::seed::Stream;
 
 /// These bound the list, whatever a system logs and however it names its files.
@@ -30,12 +25,8 @@ const POINTS_MAX: usize = 30_000;
 /// A point is given up once so many cases have waited for it in vain.
 const MISSES_MAX: u32 = 3;
 
-/// The occurrences of an event that are points, by how many pass first.
-const OCCURRENCES: [u32; 3] = [0, 1, 4];
-
-/// An error has two points. Later writes may repair its damage, so one of them restarts the
-/// node within this time. The other leaves time for delayed error handling.
-pub(super) const BRIEF_ERROR_MS: u64 = 60;
+/// One case of the list in so many tries the files of a service's dependencies.
+const DEPENDENCIES_ONE_IN: u64 = 8;
 
 /// No stored interval or length may exceed an hour.
 const INTERVAL_MS_MAX: u64 = 3_600_000;
@@ -53,6 +44,9 @@ pub(crate) struct WorkList {
     /// The runs of discovery that were begun, and the latest ones that found no new event.
     pub(super) discoveries: usize,
     pub(super) fruitless_discoveries: usize,
+    /// The recordings for crash states that were begun.
+    #[serde(default)]
+    pub(super) recordings: usize,
     /// Whether events were left out because of the limits.
     is_truncated: bool,
     /// By the seeds of the cases that are under way.
@@ -80,45 +74,7 @@ impl Tries {
 pub(super) struct Assignment {
     pub(super) configuration: Option<Configuration>,
     pub(super) is_discovery: bool,
-    /// The names of its points, and of their events.
-    pub(super) points: Vec<(String, Option<String>)>,
-}
-
-#[derive(Clone, Debug)]
-pub(super) struct Point {
-    pub(super) name: String,
-    pub(super) place: Place,
-    pub(super) is_repeated: bool,
-}
-
-#[derive(Clone, Debug)]
-pub(super) enum Place {
-    /// A fault by itself.
-    Anywhere,
-    Event(Box<Witness>, Box<EventStep>),
-    Call(Call, ConnectionEffect, Option<Configuration>),
-}
-
-impl Point {
-    pub(super) fn witness(&self) -> Option<&Witness> {
-        let Place::Event(witness, _) = &self.place else { return None };
-        Some(witness)
-    }
-
-    pub(super) fn is_error(&self) -> bool {
-        matches!(&self.place, Place::Event(_, step) if step.action == Action::FailOperation)
-    }
-
-    fn cause(&self) -> Cause {
-        match &self.place {
-            Place::Anywhere => Cause::new(&self.name, false),
-            Place::Call(_, effect, _) => Cause::new(name_of_connection_fault(*effect), false),
-            Place::Event(_, step) => {
-                let event = Some((step.event.clone(), step.while_starting));
-                Cause { event, ..Cause::new(step.action.name(), step.hits_all) }
-            }
-        }
-    }
+    pub(super) points: Vec<Point>,
 }
 
 /// How far a hunt has got.
@@ -128,81 +84,42 @@ pub(crate) struct Progress {
     pub(crate) tried: usize,
     pub(crate) remaining: Vec<String>,
     pub(crate) unreachable: Vec<String>,
+    /// Those of the remaining points that a hunt has to try before it can pass.
+    pub(crate) remaining_opening: Vec<String>,
     pub(crate) is_truncated: bool,
-}
-
-pub(super) fn is_brief_error(step: &EventStep) -> bool {
-    is_storage_error(step)
-        && !step.while_starting
-        && step.length_ms.is_some_and(|ms| ms <= BRIEF_ERROR_MS)
-}
-
-/// Whether it fails an operation that changes stored data.
-fn is_storage_error(step: &EventStep) -> bool {
-    let Event::File { operation, .. } = &step.event else { return false };
-    step.action == Action::FailOperation && FileOperation::ALL.contains(operation)
-}
-
-fn name_of(step: &EventStep) -> String {
-    let occurrence = (step.skipped > 0).then(|| format!(" (occurrence {})", step.skipped + 1));
-    format!(
-        "{}{}: {}{}",
-        step.event.in_step(step.while_starting),
-        occurrence.unwrap_or_default(),
-        action_label(&step.action, step.hits_all),
-        if is_brief_error(step) { ", then restart at once" } else { "" }
-    )
-}
-
-fn name_at_call(call: &Call, fault: &str) -> String {
-    format!("{}: {fault}", calls::describe(call))
 }
 
 impl WorkList {
     fn points(&self, profile: &Profile) -> Vec<(Point, Tries)> {
-        let faults = profile.faults.iter().filter(|it| !it.contains('@'));
-        let mut points = Vec::from_iter(faults.map(|name| (name.clone(), Place::Anywhere)));
+        let mut points = points::without_events(profile);
         for (call, configuration) in self.calls.values() {
-            // Of the two error responses, the one after the request has taken effect stays.
-            let effects = BTreeMap::from_iter(
-                calls::effects_on(call).map(|it| (name_of_connection_fault(it), it)),
-            );
-            points.extend(effects.into_iter().filter(|it| profile.allows(it.0)).map(
-                |(fault, effect)| {
-                    (name_at_call(call, fault), Place::Call(call.clone(), effect, *configuration))
-                },
-            ));
+            points.extend(points::at_call(call, *configuration, profile));
         }
         for witness in self.witnesses.values() {
-            let Witness { event, while_starting, repetitions, .. } = witness;
-            let mut actions = profile.actions_at(event, *while_starting);
-            // A line is seen too late for its actions to hit different windows.
-            if let Event::Log { .. } = event {
-                actions.sort_by_key(|it| it.0 != Action::PowerOff(None));
-                actions.truncate(1);
-            }
-            let occurrences =
-                OCCURRENCES.iter().filter(|it| u64::from(**it) < *repetitions.max(&1));
-            for &skipped in occurrences {
-                for (action, hits_all) in actions.iter().cloned() {
-                    let step = EventStep::new(event.clone(), Target::Leader, action);
-                    let step =
-                        EventStep { skipped, hits_all, while_starting: *while_starting, ..step };
-                    let brief = EventStep { length_ms: Some(BRIEF_ERROR_MS), ..step.clone() };
-                    let steps = Some(brief).filter(is_brief_error).into_iter().chain([step]);
-                    points.extend(
-                        steps.map(|it| {
-                            (name_of(&it), Place::Event(witness.clone().into(), it.into()))
-                        }),
-                    );
-                }
-            }
+            points.extend(points::at_event(witness, profile));
         }
-        let with_tries = |(name, place): (String, _)| {
-            let tries = self.tries.get(&name).copied().unwrap_or_default();
-            (Point { name, place, is_repeated: tries.fired > 0 }, tries)
-        };
-        points.into_iter().map(with_tries).collect()
+        points.into_iter().map(|it| self.with_tries(it)).collect()
+    }
+
+    fn with_tries(&self, (name, place): (String, Place)) -> (Point, Tries) {
+        let tries = self.tries.get(&name).copied().unwrap_or_default();
+        (Point { name, place, is_repeated: tries.fired > 0 }, tries)
+    }
+
+    fn is_open(&self, point: &Point, tries: Tries) -> bool {
+        let mut assigned = self.assignments.values().flat_map(|it| &it.points);
+        !tries.is_given_up() && assigned.all(|it| it.name != point.name)
+    }
+
+    /// The first stage before the events that has a point which no case has begun to try.
+    pub(super) fn waiting_stage(&self, profile: &Profile, avoided: &[Cause]) -> Option<Stage> {
+        let points = points::without_events(profile).into_iter().map(|it| self.with_tries(it));
+        let mut untried = points.filter(|(point, tries)| {
+            let fired =
+                if point.stage() == Stage::Opening { tries.fired } else { tries.fired_ever };
+            fired == 0 && self.is_open(point, *tries) && !point.has_any_cause(avoided)
+        });
+        untried.next().map(|(point, _)| point.stage())
     }
 
     /// The point that is most due, followed by those that its case can try too.
@@ -212,15 +129,11 @@ impl WorkList {
         avoided: &[Cause],
         stream: &mut Stream,
     ) -> Vec<Point> {
-        let assigned = self.assignments.values().flat_map(|it| &it.points);
-        let assigned = BTreeSet::from_iter(assigned.map(|it| &it.0));
         let Shard { part, of } = self.shard.unwrap_or(Shard::ALL);
         let mut points = self.points(profile);
-        points.retain(|(point, tries)| {
-            !tries.is_given_up()
-                && !assigned.contains(&point.name)
-                && !point.cause().includes_any(avoided)
-        });
+        points
+            .retain(|(point, tries)| self.is_open(point, *tries) && !point.has_any_cause(avoided));
+        let is_turn_of_dependencies = stream.below(DEPENDENCIES_ONE_IN) == 0;
         points.sort_by_cached_key(|(point, tries)| {
             // Another shard may never see this event, so its points only come later.
             let is_foreign = u64::from(crc32fast::hash(point.name.as_bytes())) % of != part;
@@ -233,22 +146,23 @@ impl WorkList {
                         true => u8::from(!is_brief_error(step) && !step.while_starting),
                         false => 2,
                     };
-                    (witness.case().is_some(), step.skipped, !step.event.is_of_file(), turn)
+                    let occurrence = if step.anchor.is_some() { 1 } else { step.skipped };
+                    (witness.case().is_some(), occurrence, !step.event.is_of_file(), turn)
                 }
-                // A service has few calls, and its database has many file operations.
                 Place::Call(..) => (false, 0, false, 1),
-                Place::Anywhere => (false, 0, false, 2),
+                _ => (false, 0, false, 2),
             };
-            (tries.fired, tries.fired_ever, is_foreign, cost, tries.missed, stream.draw())
+            // Every hunt and every shard has the opening, whatever others have tried.
+            let is_opening = point.stage() == Stage::Opening && tries.fired == 0;
+            let is_of_dependency = point.witness().is_some_and(|it| it.is_of_dependency);
+            let is_put_off = is_of_dependency && !is_turn_of_dependencies;
+            // Once the broad points have been tried, they have no precedence.
+            let stage = if tries.fired_ever == 0 { point.stage() } else { Stage::Events };
+            let turn = (!is_opening, is_put_off, tries.fired, tries.fired_ever, is_foreign, stage);
+            (turn, is_turn_of_dependencies && !is_of_dependency, cost, tries.missed, stream.draw())
         });
         let Some((first, _)) = points.first().cloned() else { return Vec::new() };
-        let fits = |point: &Point| match (&first.place, &point.place) {
-            _ if point.is_repeated != first.is_repeated => false,
-            (Place::Event(first, _), Place::Event(other, _)) => first.shares_case_with(other),
-            (Place::Call(.., first), Place::Call(.., other)) => first == other,
-            places => matches!(places, (Place::Anywhere, Place::Anywhere)),
-        };
-        points.into_iter().map(|it| it.0).filter(fits).collect()
+        points.into_iter().map(|it| it.0).filter(|it| first.shares_case_with(it)).collect()
     }
 
     pub(super) fn count_miss(&mut self, point: &str) {
@@ -262,14 +176,13 @@ impl WorkList {
         let Assignment { configuration, points, is_discovery } = assignment.unwrap_or_default();
         // A fault has tested nothing unless its case has a verdict.
         let has_passed = seen.tried.outcome == CaseOutcome::Valid;
-        let alone = points.iter().map(|it| it.0.clone());
-        let alone = alone.filter(|it| seen.tried.faults.contains_key(it));
+        let broad = points.iter().filter(|it| it.is_broad_point_of(seen)).map(|it| it.name.clone());
         let at_events = seen.steps.iter().filter_map(|it| it.kind.event_step()).map(name_of);
         let seen_calls = seen.calls.iter().flat_map(|it| &it.calls);
         let at_calls =
             seen_calls.clone().flat_map(|call| call.faults.keys().map(|it| name_at_call(call, it)));
         let fired = BTreeSet::from_iter(
-            at_events.chain(at_calls).chain(alone).filter(|_| has_passed || seen.has_failed()),
+            at_events.chain(at_calls).chain(broad).filter(|_| has_passed || seen.has_failed()),
         );
         for name in fired.iter().take(POINTS_MAX.saturating_sub(self.tries.len())) {
             let tries = self.tries.entry(name.clone()).or_default();
@@ -279,24 +192,27 @@ impl WorkList {
                 fired_ever: tries.fired_ever.saturating_add(1),
             };
         }
-        // A violation ends a case before its later points.
-        for (name, event) in points.iter().filter(|it| !seen.has_failed() && !fired.contains(&it.0))
-        {
-            self.count_miss(name);
-            if let Some(witness) = event.as_ref().and_then(|it| self.witnesses.get_mut(it)) {
+        // A violation ends a case before its later points. The opening goes before all other cases,
+        // so it must not wait for ever behind a bug that needs no fault.
+        let is_missed = |point: &&Point| {
+            !fired.contains(&point.name)
+                && (!seen.has_failed() || point.stage() == Stage::Opening && fired.is_empty())
+        };
+        for point in points.iter().filter(is_missed) {
+            self.count_miss(&point.name);
+            let event = point.witness().map(|it| it.event.in_step(it.while_starting));
+            if let Some(witness) = event.and_then(|it| self.witnesses.get_mut(&it)) {
                 let mut events = seen.events.events.iter();
                 witness.is_stale = events.all(|it| {
                     (&it.event, it.while_starting) != (&witness.event, witness.while_starting)
                 });
             }
         }
-        let known = self.witnesses.len() + self.calls.len();
+        let known = self.own_kinds();
         // The calls of a reconnection would not come again under load alone.
         let is_of_load = |it: &&Call| is_repeatable && it.count > 3 * seen.steps.len() as u64;
         let roster = LazyCell::new(|| seen.case.roster());
-        // A statement in the middle of a transaction has no variants.
-        let has_variants = |it: &&Call| it.distinct_requests + it.distinct_replies > 0;
-        for call in seen_calls.filter(is_of_load).filter(has_variants) {
+        for call in seen_calls.filter(is_of_load) {
             if calls::step_at(call, ConnectionEffect::DropReply, Replies::All, &roster).is_some() {
                 self.add_call(call, configuration);
             }
@@ -310,10 +226,15 @@ impl WorkList {
             }
         }
         if is_discovery {
-            let is_fruitless = self.witnesses.len() + self.calls.len() == known;
+            let is_fruitless = self.own_kinds() == known;
             self.fruitless_discoveries =
                 if is_fruitless { self.fruitless_discoveries + 1 } else { 0 };
         }
+    }
+
+    /// The calls and the events that are worth further runs of discovery.
+    fn own_kinds(&self) -> usize {
+        self.calls.len() + self.witnesses.values().filter(|it| !it.is_of_dependency).count()
     }
 
     fn add_call(&mut self, call: &Call, configuration: Option<Configuration>) {
@@ -327,6 +248,12 @@ impl WorkList {
 
     fn add_witness(&mut self, mut new: Witness, steps: impl FnOnce() -> Vec<String>) {
         let name = new.event.in_step(new.while_starting);
+        new.is_of_dependency &= self.witnesses.get(&name).is_none_or(|it| it.is_of_dependency);
+        if let Some(old) = self.witnesses.get_mut(&name) {
+            old.anchored.append(&mut new.anchored);
+            new.anchored.clone_from(&old.anchored);
+            old.is_of_dependency = new.is_of_dependency;
+        }
         let old = self.witnesses.get(&name);
         if old.is_some_and(|old| old.rank() <= new.rank()) {
             return;
@@ -381,6 +308,7 @@ impl WorkList {
         for (name, theirs) in other.witnesses {
             let ours = self.witnesses.entry(name).or_insert_with(|| theirs.clone());
             ours.repetitions = ours.repetitions.max(theirs.repetitions);
+            ours.anchored.extend(theirs.anchored);
         }
         for (name, theirs) in other.tries {
             let ours = self.tries.entry(name).or_default();
@@ -397,10 +325,16 @@ impl WorkList {
             progress.total += 1;
             match (tries.fired, tries.is_given_up()) {
                 (0, true) => progress.unreachable.push(point.name),
-                (0, false) => progress.remaining.push(point.name),
+                (0, false) => {
+                    if let Place::Opening(step) = point.place {
+                        progress.remaining_opening.push(step);
+                    }
+                    progress.remaining.push(point.name);
+                }
                 _ => progress.tried += 1,
             }
         }
-        (progress.total > 0 && self.witnesses.len() + self.tries.len() > 0).then_some(progress)
+        let is_kept = self.witnesses.len() + self.tries.len() + profile.opening.len() > 0;
+        (progress.total > 0 && is_kept).then_some(progress)
     }
 }

@@ -15,8 +15,10 @@ use targets_core::links::NodeId;
 
 /// A slot stays empty if so many draws are refused.
 const DRAWS_MAX: usize = 16;
-/// The check of progress does not count so much of an outage after a heal.
-const EXCUSED_RECOVERY_MS: u64 = 3000;
+/// A rest ends once the load has had time for so many operations.
+const REST_OPERATIONS: u64 = 20;
+/// A rest allows twice for the part of an election that is longer than this.
+const USUAL_ELECTION_MS: u64 = 3000;
 const SHORTEST_FAULT_MS: u64 = 20;
 /// This keeps a scenario within the size of a scenario file.
 pub(super) const STEPS_MAX: usize = 800;
@@ -398,24 +400,24 @@ impl<'a> Writer<'a> {
         self.steps.push(StepKind::Heal);
         self.now_ms += self.profile.startup_ms / 2;
         let must_catch_up = self.admission.heal();
-        // A case is inconclusive unless the cluster serves for longer than its elections take.
-        let slow_election_ms = self.profile.failover_ms.saturating_sub(EXCUSED_RECOVERY_MS);
         if !rests && !must_catch_up {
             return;
         }
         let election_ms = self.await_leader(false, 10 * self.failover_ms);
         let longest_ms = 80 + self.failover_ms;
+        let slow_election_ms = self.profile.failover_ms.saturating_sub(USUAL_ELECTION_MS);
         // Clients cannot tell whether a replica has caught up, and shared nodes are not hurried.
-        self.rest_ms = slow_election_ms
-            + if must_catch_up || self.profile.is_exclusive {
-                let catch_up_ms = if must_catch_up { self.failover_ms } else { 0 };
-                election_ms + self.picker.stream.spread(80, longest_ms) + catch_up_ms
-            } else {
-                let within_ms = election_ms + longest_ms;
-                self.steps.push(StepKind::AwaitRecovery { within_ms, is_optional: true });
-                self.now_ms += within_ms / 4;
-                self.picker.stream.spread(10, longest_ms / 2)
-            };
+        self.rest_ms = if must_catch_up || self.profile.is_exclusive {
+            let catch_up_ms = if must_catch_up { self.failover_ms } else { 0 };
+            election_ms + self.picker.stream.spread(80, longest_ms) + catch_up_ms + slow_election_ms
+        } else {
+            // Other faults would keep a cluster with slow elections from ever serving.
+            let within_ms = election_ms + longest_ms + slow_election_ms;
+            self.steps.push(StepKind::AwaitRecovery { within_ms, is_optional: true });
+            self.now_ms += within_ms / 4;
+            let work_ms = (1000 * REST_OPERATIONS).checked_div(self.case.rate_per_s().into());
+            self.picker.stream.spread(10, work_ms.unwrap_or(0).clamp(10, longest_ms / 2))
+        };
     }
 
     pub(super) fn audit(&mut self, audit: Audit) -> Option<()> {

@@ -1,0 +1,95 @@
+//! Decides by an experiment whether a failing case is the bug of a similar finding: it is if it
+//! passes without that finding's event and action. Most cases have many kinds of fault, so the
+//! effects alone would let one finding absorb other bugs.
+
+use super::Search;
+use crate::analysis::observation::Observation;
+use crate::analysis::recipe::Recipe;
+use crate::analysis::symptom::{Cause, Symptom};
+use crate::execution::triage::{Triage, repeat_remaining_steps};
+use crate::findings::finding::Finding;
+use crate::space::coverage::Coverage;
+use harness_run::verdict::injected::TimedStep;
+use std::sync::PoisonError;
+
+/// Once all their remaining faults have passed an experiment, one case in so many gets another.
+const SAMPLED_ONE_IN: u64 = 4;
+
+/// What the experiments of a hunt have shown so far.
+#[derive(Default)]
+pub(super) struct Comparisons {
+    /// The faults that have not caused a symptom by themselves.
+    cleared: Vec<(Symptom, Cause)>,
+    familiar_cases: u64,
+}
+
+impl Comparisons {
+    fn is_due(&mut self, faults: &[(Symptom, Cause)]) -> bool {
+        if faults.iter().any(|it| !self.cleared.contains(it)) {
+            return true;
+        }
+        self.familiar_cases += 1;
+        self.familiar_cases.is_multiple_of(SAMPLED_ONE_IN)
+    }
+}
+
+impl Search<'_> {
+    /// Returns a run that has failed without the faults of the similar findings; the caller has a
+    /// slot.
+    pub(super) fn compare(
+        &self,
+        case: &Finding,
+        observed: &Observation,
+        similar: &[Finding],
+    ) -> Option<Observation> {
+        let journal = self.journal();
+        // With an accepted finding, the result decides the verdict.
+        let decides_verdict = journal.entry_of(case).is_some();
+        let recipe = Recipe { admission: self.hunt.strategy.admission(), ..observed.recipe() };
+        let recipe = without_triggers(&recipe, case, similar, &journal.knowledge.coverage)?;
+        drop(journal);
+        let faults =
+            Vec::from_iter(recipe.steps.iter().map(|it| (case.symptom.clone(), Cause::of(it))));
+        let comparisons = || self.comparisons.lock().unwrap_or_else(PoisonError::into_inner);
+        comparisons().is_due(&faults).then_some(())?;
+        let stop = || self.runner.is_aborted() || !decides_verdict && self.runner.is_stopped();
+        match repeat_remaining_steps(self.runner, recipe, &case.symptom, &stop) {
+            Triage::Different(failed) => return Some(*failed),
+            Triage::Attributed => comparisons().cleared.extend(faults),
+            Triage::Undecided => {}
+        }
+        None
+    }
+}
+
+/// Nothing if no experiment is possible, because no fault would be removed or none would be left.
+fn without_triggers(
+    recipe: &Recipe,
+    case: &Finding,
+    similar: &[Finding],
+    coverage: &Coverage,
+) -> Option<Recipe> {
+    let hit = coverage.with_neighbors(case.hit_events.clone());
+    let is_trigger = |fault: &Cause, finding: &Finding| {
+        let needed = &finding.needed_events;
+        match fault.event_name() {
+            _ if needed.is_empty() => has_action_of(fault, finding),
+            Some(event) => coverage.with_neighbors([event]).iter().any(|it| needed.contains(it)),
+            // Nothing says which of the faults at fixed times has hit the event.
+            None => needed.iter().any(|it| hit.contains(it)) && has_action_of(fault, finding),
+        }
+    };
+    let is_kept = |step: &&TimedStep| !similar.iter().any(|it| is_trigger(&Cause::of(step), it));
+    let steps = Vec::from_iter(recipe.steps.iter().filter(is_kept).cloned());
+    // No node starts without another fault.
+    let has_faults = !steps.iter().all(TimedStep::is_at_startup);
+    (has_faults && steps.len() < recipe.steps.len() && !recipe.is_rewound())
+        .then(|| recipe.with_steps(&steps))
+}
+
+/// Whether a fault does what the most specific fault of a finding does, at whatever moment.
+fn has_action_of(fault: &Cause, finding: &Finding) -> bool {
+    let specificity = |it: &&Cause| (!it.is_interruption(), it.event.is_some(), it.hits_most);
+    let action = finding.causes.iter().max_by_key(specificity);
+    action.is_some_and(|it| fault.includes(&Cause { event: None, ..it.clone() }))
+}
