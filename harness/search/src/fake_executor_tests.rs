@@ -177,18 +177,21 @@ fn rows_share_the_cpu_time_across_a_resume_and_a_finding_names_its_row() {
 #[test]
 fn a_hunt_begins_with_its_opening_and_is_unknown_until_that_has_been_tried() {
     let directory = tempfile::tempdir().unwrap();
-    let scenarios = Mutex::new(Vec::new());
-    let execute = |case: &TestCase| {
-        scenarios.lock().unwrap().push(case.spec.scenario.clone().unwrap_or_default());
-        observation(case, false)
+    let without_pauses = |case: &TestCase| {
+        let mut observed = observation(case, false);
+        observed.steps.retain(|step| step.fault != "pause");
+        observed
     };
-    let journal = hunt((new_journal(), directory.path()), 1, 1, &execute);
-    let first = scenarios.lock().unwrap().pop().unwrap();
-    let opening = journal.knowledge.profile.clone().unwrap().opening;
-    assert_eq!(opening, ["power-off all", "isolate the leader", "pause the leader"]);
-    assert!(opening.iter().any(|step| first.contains(step)), "{first}");
-    assert!(journal.headline().contains("were not all tried"), "{}", journal.headline());
-    assert_eq!(hunt((journal, directory.path()), 1, 3, &execute).ending(), Ending::Valid);
+    let journal = hunt((new_journal(), directory.path()), 1, 1, &without_pauses);
+    let opening = &journal.knowledge.profile.as_ref().unwrap().opening;
+    assert_eq!(opening, &["power-off all", "isolate the leader", "pause the leader"]);
+    let headline = journal.headline();
+    assert!(
+        journal.ending() == Ending::Unknown && headline.ends_with("for: pause the leader"),
+        "{headline}"
+    );
+    let journal = hunt((journal, directory.path()), 1, 2, &|case| observation(case, false));
+    assert_eq!(journal.ending(), Ending::Valid);
 }
 
 #[test]

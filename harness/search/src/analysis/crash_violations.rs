@@ -68,6 +68,7 @@ impl Observation {
             let is_last = !self.case.spec.restart_crashed
                 || own == of_node.iter().rposition(|it| it.exit.is_some());
             signature.stays_down = match own {
+                None if op.f == "died" => !has_served_after_crash(history, &name, &of_node),
                 None => op.f != LOG_MATCH_NOTE,
                 Some(_) => {
                     is_last

@@ -186,7 +186,7 @@ impl Reported {
         let uncompared: u64 = uncompared.map(|it| it.cases).sum();
         if uncompared > 0 {
             let cases = count(uncompared, "similar case");
-            remarks.push(format!("Time ran out before {cases} could be tested for another bug."));
+            remarks.push(format!("The hunt ended before {cases} could be tested for another bug."));
         }
         let (id, title) = (finding.identifier(system), finding.title());
         Self {

@@ -28,6 +28,9 @@ const POINTS_PER_SCENARIO: usize = 4;
 /// A node that survives an I/O error may handle it only after a back-off.
 const ERROR_HANDLING_MS: u64 = 1500;
 
+/// An outage of the opening goes on for so long once the other nodes have taken over.
+const AFTER_FAILOVER_MS: u64 = 1500;
+
 /// How long the load of a pair runs.
 const LOAD_MS: u64 = 3000;
 
@@ -113,11 +116,11 @@ impl Writer<'_> {
     fn append_opening(&mut self, text: &str) -> Option<()> {
         let mut step = StepKind::parse(text, &self.roster)?;
         // Nothing can happen while all nodes are off, but they need writes to lose.
-        let (lead_ms, span) = match step.action()?.0.stops_node() {
-            true => (self.profile.warm_up_ms - self.profile.first_write_ms(), Span::Brief),
-            false => (0, Span::Seconds),
+        let (lead_ms, length_ms) = match step.action()?.0.stops_node() {
+            true => (self.profile.warm_up_ms - self.profile.first_write_ms(), 0),
+            false => (0, self.draw_ms(Span::Failover) + AFTER_FAILOVER_MS),
         };
-        step.set_length_ms(self.draw_ms(span).max(20));
+        step.set_length_ms(length_ms.min(self.longest_ms).max(20));
         self.admit(&step)?;
         self.wait(lead_ms.min(self.longest_ms));
         self.append_fault(step);
