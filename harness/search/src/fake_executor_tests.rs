@@ -293,6 +293,36 @@ fn a_shrink_reduces_the_victims_and_the_strength() {
 }
 
 #[test]
+fn a_crash_of_most_nodes_is_no_cause_if_they_can_crash_in_turn() {
+    let execute = |case: &TestCase| {
+        let mut observed = observation(case, true);
+        let victims =
+            observed.steps.iter().filter(|it| it.fault == "kill").flat_map(|it| &it.victims);
+        if std::collections::BTreeSet::from_iter(victims).len() < 3 {
+            return observation(case, false);
+        }
+        observed.steps.iter_mut().for_each(|it| it.hits_most = it.victims.len() > 2);
+        let is_at_once = observed.steps.iter().any(|it| it.hits_most);
+        observed.violations[0].caused_by =
+            Causes::from_iter([if is_at_once { Effect::MajorityRestart } else { Effect::Restart }]);
+        observed
+    };
+    let mut original = execute(&failing_run("kill n1 n2 n3").case);
+    let mut finding = Finding::new(&mut original, "".as_ref()).unwrap();
+    let mut runner = Runner::new("".into(), &original.case.environment, Some(1), &|| false);
+    runner.fake_executor = Some(&execute);
+    let mut improved = |recipe: &Recipe, observed: Option<&mut _>, rate| {
+        finding.improve(recipe, observed, rate, "".as_ref());
+    };
+    let listener = Listener { improved: &mut improved, progress: &mut |_| {} };
+    Shrinker::new(&runner, original, ShrinkBudget::runs(150), listener).unwrap().run();
+    assert_eq!(
+        (finding.faults, finding.caused_by),
+        (1, Some(Causes::from_iter([Effect::Restart])))
+    );
+}
+
+#[test]
 fn a_smaller_scenario_that_failed_by_luck_is_given_up() {
     let is_lucky = AtomicBool::new(true);
     let fails = |steps: &str| {

@@ -143,6 +143,7 @@ impl<'a> Shrinker<'a> {
                 Self::make_reliable,
                 Self::lengthen_run_without_faults,
                 Self::return_to_reliable,
+                Self::crash_nodes_in_turn,
                 Self::find_needed_events,
                 Self::extend_measurement,
             ]

@@ -1,7 +1,7 @@
 //! The pass that gives faults fewer victims and less strength. A finding then names the least that
 //! provokes it, whichever fault has found it.
 
-use super::Shrinker;
+use super::{Mode, Shrinker};
 use crate::analysis::causes::Effect;
 use crate::analysis::recipe::{Recipe, strength_of};
 use harness_run::verdict::injected::TimedStep;
@@ -25,6 +25,27 @@ impl Shrinker<'_> {
         }
         for position in 0..self.recipe.steps.len() {
             while self.adopt_first(&self.weaker_recipes(position), TRIES).is_some() {}
+        }
+        self.needs_more_time |= self.trials.was_cut_short;
+    }
+
+    /// Finds out whether the nodes of a crash have to be down at once. If not, the finding gets the
+    /// weaker causes of that run, and keeps its shorter scenario.
+    pub(super) fn crash_nodes_in_turn(&mut self) {
+        let may_weaken = !self.recipe.is_rewound() && !self.runner.has_shared_nodes();
+        if self.rate.failed == 0
+            || !may_weaken
+            || !self.caused_by.contains(&Effect::MajorityRestart)
+        {
+            return;
+        }
+        let (recipe, in_turn) = (self.best_recipe(), with_crashes_in_turn(&self.recipe));
+        if in_turn.steps == recipe.steps || !in_turn.is_permitted() {
+            return;
+        }
+        let tries = Vec::from_iter((0..TRIES).map(|number| in_turn.in_try(number)));
+        if let Some((_, failing)) = self.run_recipes(&tries, Mode::UntilFailure).1.pop() {
+            self.adopt(&recipe, Some(failing), self.rate);
         }
         self.needs_more_time |= self.trials.was_cut_short;
     }
@@ -57,6 +78,30 @@ impl Shrinker<'_> {
             .filter(|it| it.steps[position].kind.is_valid(&it.roster) && it.is_permitted())
             .collect()
     }
+}
+
+/// The same with each crash of most nodes replaced by one crash after another.
+fn with_crashes_in_turn(recipe: &Recipe) -> Recipe {
+    let (mut steps, mut delay_ms) = (Vec::new(), 0);
+    for step in &recipe.steps {
+        let later = |ms| TimedStep {
+            start_ms: step.start_ms + ms,
+            healed_ms: step.healed_ms + ms,
+            ..step.clone()
+        };
+        let crash = step.kind.action().filter(|it| step.hits_most && it.0.stops_node());
+        let Some((action, _)) = crash.filter(|_| step.kind.event_step().is_none()) else {
+            steps.push(later(delay_ms));
+            continue;
+        };
+        for &victim in &step.victims {
+            let mut single = later(delay_ms);
+            replace_fault(&mut single, action.clone(), &[victim]);
+            steps.push(single);
+            delay_ms += step.healed_ms.saturating_sub(step.start_ms) + 1;
+        }
+    }
+    Recipe { is_relative: false, ..recipe.with_steps(&steps) }
 }
 
 fn replace_fault(step: &mut TimedStep, action: Action, victims: &[NodeId]) {
