@@ -9,8 +9,13 @@ use crate::analysis::symptom::{Cause, Symptom};
 use crate::execution::triage::{Triage, repeat_remaining_steps};
 use crate::findings::finding::Finding;
 use crate::space::coverage::Coverage;
+use checkers_core::reason::Reason;
 use harness_run::verdict::injected::TimedStep;
 use std::sync::PoisonError;
+use std::time::{Duration, Instant};
+
+/// A comparison with an accepted finding goes on for so long after `--time`.
+const OVERTIME: Duration = Duration::from_secs(30);
 
 /// Once all their remaining faults have passed an experiment, one case in so many gets another.
 const SAMPLED_ONE_IN: u64 = 4;
@@ -52,10 +57,17 @@ impl Search<'_> {
             Vec::from_iter(recipe.steps.iter().map(|it| (case.symptom.clone(), Cause::of(it))));
         let comparisons = || self.comparisons.lock().unwrap_or_else(PoisonError::into_inner);
         comparisons().is_due(&faults).then_some(())?;
-        let stop = || self.runner.is_aborted() || !decides_verdict && self.runner.is_stopped();
+        let overtime = if decides_verdict { OVERTIME } else { Duration::ZERO };
+        let is_late = || self.runner.deadline.is_some_and(|it| Instant::now() >= it + overtime);
+        let stop = || self.runner.is_aborted() || is_late();
         match repeat_remaining_steps(self.runner, recipe, &case.symptom, &stop) {
             Triage::Different(failed) => return Some(*failed),
             Triage::Attributed => comparisons().cleared.extend(faults),
+            Triage::Undecided if decides_verdict && is_late() => {
+                let text = "time ran out before a case with the symptom of a known finding could \
+                            be tested for another bug";
+                self.journal().add_limit(Reason::Other, text);
+            }
             Triage::Undecided => {}
         }
         None
