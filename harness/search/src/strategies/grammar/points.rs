@@ -91,7 +91,7 @@ impl Point {
     pub(super) fn is_broad_point_of(&self, seen: &Observation) -> bool {
         match &self.place {
             Place::Opening(text) => StepKind::parse(text, &seen.case.roster())
-                .is_some_and(|step| seen.steps.iter().any(|it| it.kind.action() == step.action())),
+                .is_some_and(|step| seen.steps.iter().any(|it| is_record_of(&it.kind, &step))),
             Place::Anywhere => seen.tried.faults.contains_key(&self.name),
             Place::ClusterChange(fault) => seen.tried.faults.contains_key(fault),
             Place::Load(_) => true,
@@ -109,6 +109,13 @@ impl Point {
             _ => self.name == other.name,
         }
     }
+}
+
+/// A history records an isolation as a cut from the other nodes, and may name the leader.
+fn is_record_of(recorded: &StepKind, written: &StepKind) -> bool {
+    let Some((recorded, written)) = recorded.action().zip(written.action()) else { return false };
+    recorded.0.name() == written.0.name()
+        && (recorded.1 == written.1 || *written.1 == Target::Leader)
 }
 
 pub(super) fn is_brief_error(step: &EventStep) -> bool {
@@ -204,4 +211,19 @@ fn with_each_action(moment: &EventStep, profile: &Profile) -> Vec<EventStep> {
         steps.extend(Some(brief).filter(is_brief_error).into_iter().chain([step]));
     }
     steps
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{StepKind, is_record_of};
+
+    #[test]
+    fn a_cut_from_all_other_nodes_is_the_record_of_an_isolation() {
+        let case =
+            harness_case::CaseDraft::parse(["raft", "--nodes=3"]).unwrap().resolve().unwrap();
+        let step = |text| StepKind::parse(text, &case.roster()).unwrap();
+        let recorded = step("cut n1 from n2 n3 for 2s");
+        let written = ["isolate n1", "isolate n2", "pause n1"];
+        assert_eq!(written.map(|it| is_record_of(&recorded, &step(it))), [true, false, false]);
+    }
 }
