@@ -8,10 +8,11 @@ use std::process::Stdio;
 
 const MACHINE: &str = r#"action=$1 host=$2; shift 2
 case $action in
-on) [ ! -e broken ] && date +%s%N >"boot-$host" ;;
+on) [ ! -e broken ] && rm -f "off-$host" && date +%s%N >"boot-$host" ;;
 halt) rm "boot-$host"; pids=$(ip netns pids "PREFIX$host"); kill -STOP $pids; kill -9 $pids; : ;;
 off) sh "$0" halt "$host"
-    rm "synced-$host" || printf 0 | tee "cache-$host"/tribunal/runs/*/marker ;;
+    rm "synced-$host" || printf 0 | tee "cache-$host"/tribunal/runs/*/marker
+    touch "off-$host" ;;
 shutdown) sh "$0" halt "$host"; rm -r "cache-$host"/tribunal/runs/* ;;
 enter) HOME=$PWD XDG_CACHE_HOME=$PWD/cache-$host exec ip netns exec "PREFIX$host" \
     sh -c 'mount --bind "$0" /proc/sys/kernel/random/boot_id && exec "$@"' "boot-$host" "$@" ;;
@@ -95,7 +96,8 @@ fn heal_restores_the_power_and_the_service_after_the_controller_was_killed() {
     let mut run = command.stdout(Stdio::null()).spawn().expect("it starts");
     let boot_id = || fs::read_to_string(path.join("boot-a")).ok();
     assert!(within(120, || boot_id().is_some_and(|it| it != "first")));
-    assert!(within(120, || boot_id().is_none()));
+    // The script is not atomic, and an agent that it has not ended yet would react to the kill.
+    assert!(within(120, || path.join("off-a").exists()));
     run.kill().and_then(|()| run.wait()).expect("it ends");
     staging.expect_ending("heal --check", 12, "is OFF");
     staging.expect_ending("heal", 0, "redis-server is up");
