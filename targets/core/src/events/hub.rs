@@ -1,6 +1,6 @@
 //! Counts the events of a cluster, and fires the triggers that wait for them.
 
-use super::{Context, Event, FileOperation};
+use super::{Context, Event, FileOperation, mask_path};
 use crate::links::NodeId;
 use crate::vec_map::VecMap;
 use serde::{Deserialize, Serialize};
@@ -14,6 +14,9 @@ const KINDS_MAX: usize = 1000;
 
 /// So many kinds of file operation are recorded after the first one of each kind.
 const SUCCESSORS_MAX: usize = 10;
+
+/// So many paths are kept with their masked forms.
+const MASKED_PATHS_MAX: usize = 256;
 
 /// The events of one cluster.
 #[derive(Debug, Default)]
@@ -33,6 +36,8 @@ struct State {
     hits: BTreeSet<HitOperation>,
     /// The kinds of file operation whose successors are being collected, each with its node.
     predecessors: Vec<(NodeId, (Event, bool))>,
+    /// A few files get most operations, and masking costs more than the rest of their counting.
+    masked_paths: BTreeMap<String, String>,
     /// The time, if it is simulated.
     virtual_now: Option<Instant>,
 }
@@ -59,6 +64,17 @@ impl Phase {
 impl State {
     fn now(&self) -> Instant {
         self.virtual_now.unwrap_or_else(Instant::now)
+    }
+
+    fn masked(&mut self, event: &Event) -> Option<Event> {
+        let &Event::File { is_after, operation, ref path } = event else { return event.masked() };
+        if !self.masked_paths.contains_key(path) {
+            if self.masked_paths.len() >= MASKED_PATHS_MAX {
+                self.masked_paths.clear();
+            }
+            self.masked_paths.insert(path.clone(), mask_path(path));
+        }
+        Some(Event::File { is_after, operation, path: self.masked_paths[path].clone() })
     }
 
     fn add_hit(&mut self, (event, while_starting): (Event, bool), has_failed: bool) {
@@ -337,9 +353,10 @@ impl EventHub {
         event: &Event,
         thread: Option<i32>,
     ) -> Option<HeldOperation> {
-        let masked = event.masked();
+        // A log line can be long, so it is masked without the lock.
+        let of_other = (!event.is_of_file()).then(|| event.masked());
         let mut state = self.state();
-        let now = state.now();
+        let (masked, now) = (of_other.unwrap_or_else(|| state.masked(event)), state.now());
         let phase = state.phases.get_mut(&node)?;
         if let Phase::Starting { last_file_use, .. } = phase
             && event.is_of_file()
