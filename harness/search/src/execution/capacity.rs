@@ -4,6 +4,8 @@
 use super::scheduler::Scheduler;
 use super::workers::Workers;
 use harness_run::executor::Cost;
+use nix::sched::sched_getaffinity;
+use nix::unistd::Pid;
 use std::sync::{Condvar, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
@@ -207,11 +209,24 @@ impl Drop for Slot<'_> {
     }
 }
 
+/// The idle ticks and all ticks of the CPUs that this process may use.
 fn cpu_ticks() -> Option<(u64, u64)> {
+    let allowed = sched_getaffinity(Pid::this()).ok()?;
     let stat = std::fs::read_to_string("/proc/stat").ok()?;
-    let fields = stat.lines().next()?.split_whitespace().skip(1).take(8);
-    let ticks: Vec<u64> = fields.filter_map(|field| field.parse().ok()).collect();
-    Some((ticks.get(3)? + ticks.get(4)?, ticks.iter().sum()))
+    ticks_of_cpus(&stat, |cpu| allowed.is_set(cpu).unwrap_or(false))
+}
+
+/// It has all CPUs if none is allowed, since some containers number theirs anew in this file.
+fn ticks_of_cpus(stat: &str, is_allowed: impl Fn(usize) -> bool) -> Option<(u64, u64)> {
+    let ticks_of = |line: &str| {
+        let fields = line.split_whitespace().skip(1).take(8);
+        let ticks: Vec<u64> = fields.filter_map(|field| field.parse().ok()).collect();
+        Some((ticks.get(3)? + ticks.get(4)?, ticks.iter().sum::<u64>()))
+    };
+    let cpu_of = |line: &str| line.strip_prefix("cpu")?.split(' ').next()?.parse().ok();
+    let own = stat.lines().filter(|line| cpu_of(line).is_some_and(&is_allowed));
+    let sum = own.filter_map(ticks_of).reduce(|sum, cpu| (sum.0 + cpu.0, sum.1 + cpu.1));
+    sum.or_else(|| ticks_of(stat.lines().next()?))
 }
 
 fn free_memory_kib() -> Option<u64> {
@@ -221,7 +236,15 @@ fn free_memory_kib() -> Option<u64> {
 
 #[cfg(test)]
 mod tests {
-    use super::{Capacity, Cost, Purpose, allowed_runs};
+    use super::{Capacity, Cost, Purpose, allowed_runs, ticks_of_cpus};
+
+    #[test]
+    fn only_the_load_of_the_allowed_cpus_counts() {
+        let stat = "cpu  90 0 10 100 0 0 0 0\ncpu0 90 0 10 0 0 0 0 0\ncpu1 0 0 0 100 0 0 0 0\n";
+        for (allowed, expected) in [(0, (0, 100)), (1, (100, 100)), (7, (100, 200))] {
+            assert_eq!(ticks_of_cpus(stat, |cpu| cpu == allowed), Some(expected));
+        }
+    }
 
     #[test]
     fn runs_are_added_by_the_spare_time_and_their_cost() {
