@@ -211,6 +211,11 @@ impl Checks {
         Self { relaxed: switches().collect(), converge_within: Duration::ZERO, ..Self::default() }
     }
 
+    /// Whether `ignore-panic` accepts the report with these lines.
+    pub fn ignores_report(&self, lines: &[String]) -> bool {
+        lines.iter().any(|line| self.ignored_panics.iter().any(|it| it.is_match(line.as_bytes())))
+    }
+
     pub fn enforces(&self, check: &str) -> bool {
         !self.relaxed.contains(&check)
     }

@@ -188,9 +188,7 @@ impl NodeOutput {
             return self.top_level_errors.extend((report.is_top_level && has_room).then_some(time));
         }
         let (failures, lines) = (self.failures.entry(report.kind).or_default(), &report.lines);
-        let is_ignored = lines
-            .iter()
-            .any(|line| self.checks.ignored_panics.iter().any(|it| it.is_match(line.as_bytes())));
+        let is_ignored = self.checks.ignores_report(lines);
         if report.kind >= Some(FailureKind::Assertion) && !report.is_from_kernel {
             let second_us = time.map(|it| it.as_second() * 1_000_000);
             *self.fatal_reports.entry((second_us, is_ignored)).or_default() += 1;

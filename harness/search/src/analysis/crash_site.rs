@@ -122,10 +122,8 @@ impl NodeLog {
         span_ns: &RangeInclusive<u64>,
         checks: &Checks,
     ) -> Option<&CrashReport> {
-        let is_ignored =
-            |line: &String| checks.ignored_panics.iter().any(|it| it.is_match(line.as_bytes()));
         let is_failure = |it: &&CrashReport| {
-            it.kind.is_some() && !it.lines.iter().any(is_ignored) && !reports_hang_up(&it.lines)
+            it.kind.is_some() && !checks.ignores_report(&it.lines) && !reports_hang_up(&it.lines)
         };
         let is_in_span = |at: usize| self.times_ns[at].is_some_and(|ns| span_ns.contains(&ns));
         let reports = self.reports.iter().filter(|([first, _], _)| is_in_span(*first));

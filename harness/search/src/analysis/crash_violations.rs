@@ -55,9 +55,11 @@ impl Observation {
             let of_node = Vec::from_iter(failures.iter().filter(|it| it.node == name));
             let own = of_node.iter().position(|it| it.index == op.invoke_index);
             let cause = own.or_else(|| last_failed_start(history, op, &of_node));
-            let exit = cause.and_then(|at| of_node[at].exit);
-            let first =
-                exit.and_then(|it| log.first_failure_in(&final_span_ns(history, it), &checks));
+            let span_ns = cause.and_then(|at| match of_node[at].exit {
+                Some(exit) => Some(final_span_ns(history, exit)),
+                None => span_before_kill_ns(history, &name, of_node[at].time_ns?),
+            });
+            let first = span_ns.and_then(|span_ns| log.first_failure_in(&span_ns, &checks));
             let (mut signature, former_name) = match cause {
                 Some(at) => site_of(history, &of_node, at, log, first),
                 None => {
@@ -186,6 +188,21 @@ fn final_span_ns(history: &History, exit: &ProcessExit) -> RangeInclusive<u64> {
     ends.map(|at| at.time_ns).fold(start_ns, u64::max)..=exit.at.time_ns
 }
 
+/// The last second of a process that was killed just after a report, before it could exit.
+fn span_before_kill_ns(
+    history: &History,
+    node: &String,
+    report_ns: u64,
+) -> Option<RangeInclusive<u64>> {
+    let model = history.model();
+    let kills = model.faults.iter().filter(|it| it.killed.contains(node));
+    let exits = model.exits.iter().filter(|it| it.node == *node).map(|it| it.at);
+    let ends_ns = kills.filter_map(|it| it.applied).chain(exits).map(|at| at.time_ns);
+    let (earlier, later): (Vec<u64>, Vec<u64>) = ends_ns.partition(|ns| *ns < report_ns);
+    let end_ns = later.into_iter().min().filter(|ns| ns - report_ns <= NOTE_DELAY_NS)?;
+    Some(earlier.into_iter().fold(end_ns.saturating_sub(NOTE_DELAY_NS), u64::max)..=end_ns)
+}
+
 /// Whether the last word on a node is that it could not be started.
 fn stays_down(history: &History, name: &String) -> bool {
     let model = history.model();
@@ -223,9 +240,27 @@ fn last_failed_start(
 
 #[cfg(test)]
 mod tests {
-    use super::final_span_ns;
+    use super::{NOTE_DELAY_NS, final_span_ns, span_before_kill_ns};
     use checkers_core::history::jsonl;
     use serde_json::json;
+
+    #[test]
+    fn only_a_report_just_before_a_kill_belongs_to_the_end_of_its_process() {
+        let kill_ns = 5 * NOTE_DELAY_NS;
+        let seen = json!({"n1": {"seen": "gone", "how": "signal 9"}});
+        let lines = [(0, "asked", json!({})), (1, "installed", seen)].map(|(index, step, seen)| {
+            let note = json!({
+                "time": kill_ns, "process": "nemesis", "type": "info", "node": "n1", "f": "fault",
+                "value": {"fault": "kill", "id": 1, "step": step, "text": "", "seen": seen},
+                "index": index,
+            });
+            format!("{note}\n")
+        });
+        let history = jsonl::read(lines.concat().as_bytes(), "").unwrap().history;
+        let spans = [NOTE_DELAY_NS, kill_ns - 1, kill_ns + 1]
+            .map(|report_ns| span_before_kill_ns(&history, &"n1".to_owned(), report_ns));
+        assert_eq!(spans, [None, Some(kill_ns - NOTE_DELAY_NS..=kill_ns), None]);
+    }
 
     #[test]
     fn a_kill_that_comes_after_the_exit_hides_no_last_lines() {

@@ -104,6 +104,10 @@ impl Symptom {
         let name = checkers_core::check_table::current_name;
         let is_named = (name(&self.check), &self.crash) == (name(&other.check), &other.crash);
         match (&self.signature, &other.signature) {
+            // A process may be killed between a report and its exit.
+            (Some(own), Some(new)) if new.exit.is_none() && !own.frames.is_empty() => {
+                Signature { exit: None, ..own.clone() }.covers(new)
+            }
             (Some(own), Some(new)) => own.covers(new),
             (own, None) => own.is_none() && is_named,
             // A check and a message name no damage, unless that is all that the check finds.
