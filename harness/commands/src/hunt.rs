@@ -160,6 +160,7 @@ pub(super) fn search(
         document["ended"] = json!(endings.iter().find(|it| it.0).map_or("time", |it| it.1));
         document["pinned"] = json!(as_hunt_flags(&pinned));
         (document["bug"], document["notes"]) = (json!(base.spec.bug), json!(notes));
+        document["headline"] = json!(journal.headline());
         document["threads"] = json!(runner.capacity.limit());
         say_json(&document);
         halted.iter().for_each(|(_, why)| tell(&format!("tribunal: the hunt was stopped: {why}")));

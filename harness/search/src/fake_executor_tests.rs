@@ -192,6 +192,29 @@ fn a_hunt_begins_with_its_opening_and_is_unknown_until_that_has_been_tried() {
     );
     let journal = hunt((journal, directory.path()), 1, 2, &|case| observation(case, false));
     assert_eq!(journal.ending(), Ending::Valid);
+
+    let journal = hunt((new_journal(), directory.path()), 1, 20, &without_pauses);
+    let headline = journal.headline();
+    assert!(
+        journal.ending() == Ending::Unknown && headline.ends_with("with: pause the leader"),
+        "a step that is given up is not tried: {headline}"
+    );
+}
+
+#[test]
+fn the_opening_does_not_wait_for_the_slow_runs_of_the_calibration() {
+    let (directory, scenarios) = (tempfile::tempdir().unwrap(), Mutex::new(Vec::new()));
+    let execute = |case: &TestCase| {
+        scenarios.lock().unwrap().push(case.spec.scenario.clone().unwrap_or_default());
+        observation(case, false)
+    };
+    let journal = hunt((new_journal(), directory.path()), 1, 10, &execute);
+    let scenarios = scenarios.into_inner().unwrap();
+    let first_with = |step: &str| scenarios.iter().position(|it| it.contains(step)).unwrap();
+    for step in &journal.knowledge.profile.as_ref().unwrap().opening {
+        assert!(first_with(step) < first_with("kill the leader"), "{scenarios:#?}");
+    }
+    assert_eq!((journal.calibration_cases, journal.tally.cases), (3, 13));
 }
 
 #[test]

@@ -37,7 +37,7 @@ pub(crate) fn triage(
     if recipe.steps.is_empty() || recipe.is_rewound() || removed.len() < suspects.len() {
         return Triage::Attributed;
     }
-    repeat_remaining_steps(runner, recipe, symptom, &|| runner.is_aborted())
+    repeat_remaining_steps(runner, recipe, symptom, &|| runner.is_aborted(), &|_, _| {})
 }
 
 /// Runs what is left of a case once the suspected faults are removed; the caller has a slot.
@@ -46,6 +46,7 @@ pub(crate) fn repeat_remaining_steps(
     mut recipe: Recipe,
     symptom: &Symptom,
     stop: &dyn Fn() -> bool,
+    on_other_symptom: &dyn Fn(&mut Observation, &Symptom),
 ) -> Triage {
     recipe.skips_missing_events = true;
     let mut result = Triage::Undecided;
@@ -59,6 +60,9 @@ pub(crate) fn repeat_remaining_steps(
                     || observed.has_otherwise_passed()
                 {
                     result = Triage::Attributed;
+                }
+                for other in observed.symptoms().iter().filter(|it| !it.is_ambiguous()) {
+                    on_other_symptom(&mut observed, other);
                 }
             }
             Err(AttemptError::Interrupted) => return Triage::Undecided,

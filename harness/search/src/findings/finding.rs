@@ -194,8 +194,13 @@ impl Finding {
         findings.collect()
     }
 
+    /// The run of its case, if it is unfinished and another run shows it by now.
+    pub(crate) fn replaced_original_run(&self) -> Option<&String> {
+        self.original_run.as_ref().filter(|it| Some(*it) != self.run.as_ref())
+    }
+
     pub(crate) fn runs(&self) -> impl Iterator<Item = &String> {
-        let original = self.original_run.iter().filter(|it| Some(*it) != self.run.as_ref());
+        let original = self.replaced_original_run();
         self.run.iter().chain(original).chain(&self.similar_runs).chain(&self.marked_run)
     }
 
@@ -235,6 +240,12 @@ impl Finding {
             self.caused_by.iter_mut().for_each(Causes::forget_slowness);
         }
         replaced
+    }
+
+    /// Takes a run that shows it more clearly, and keeps the former one as a similar run.
+    pub(crate) fn replace_run(&mut self, failed: &mut Observation, directory: &Path) {
+        let former = self.improve(&failed.recipe(), Some(failed), Rate::default(), directory);
+        self.similar_runs.extend(former);
     }
 
     fn adopt_run(

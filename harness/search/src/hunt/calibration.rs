@@ -5,24 +5,42 @@ use super::Search;
 use crate::analysis::observation::Observation;
 use crate::execution::capacity::Purpose;
 use crate::execution::runner::{AttemptError, Phase};
+use crate::space::profile::Profile;
 use crate::strategies::Calibration;
 use checkers_core::reason::Reason;
 use harness_case::TestCase;
 use harness_config::exit::{Ending, Failure};
+use harness_run::executor::outcome::CaseOutcome;
 use harness_store::RunDir;
+use std::cell::RefCell;
 use std::sync::OnceLock;
+use std::thread::{Scope, ScopedJoinHandle};
 use std::time::{Duration, Instant};
 
-/// A tentative run may take as long as the rest of the calibration, or this long.
+/// A tentative run may take so many times as long as the first run did, or this long.
+const TENTATIVE_FACTOR: u32 = 3;
 const TENTATIVE_MIN: Duration = Duration::from_secs(5);
 
 impl Search<'_> {
-    pub(super) fn calibrate(&self) -> Result<(), Failure> {
-        if self.journal().knowledge.profile.is_some() {
-            return Ok(());
+    /// Returns the threads of the cases that have begun meanwhile.
+    pub(super) fn calibrate<'scope>(
+        &'scope self,
+        scope: &'scope Scope<'scope, '_>,
+    ) -> Result<Vec<ScopedJoinHandle<'scope, ()>>, Failure> {
+        if self.journal().knowledge.profile.as_ref().is_some_and(|it| !it.is_estimate) {
+            return Ok(Vec::new());
         }
-        let counted_ms = OnceLock::new();
-        let profile = self.hunt.strategy.calibrate(&|case, calibration| {
+        let opening = RefCell::new(Vec::new());
+        let begin_opening = |estimate: &Profile| {
+            // Shared nodes get only faults whose length was measured.
+            if self.policy.follows_up_failures() && !estimate.is_exclusive {
+                self.journal().knowledge.profile = Some(estimate.clone());
+                let cases = estimate.opening.iter().map_while(|_| self.begin_case(estimate, scope));
+                opening.borrow_mut().extend(cases);
+            }
+        };
+        let first_run = OnceLock::new();
+        let measure = |case: &TestCase, calibration| {
             let stop = || self.runner.is_stopped();
             let Some(_slot) = self.runner.capacity.acquire(Purpose::Case, &stop) else {
                 return Ok(None);
@@ -35,21 +53,47 @@ impl Search<'_> {
                 return Ok(self.run_calibration(case, &|| false).ok());
             }
             // A system that rejects a setting would use up every timeout of the run.
-            let limit = Duration::from_millis(*counted_ms.get_or_init(|| self.journal().wall_ms));
+            let limit =
+                *first_run.get_or_init(|| self.runner.capacity.mean_run_time()) * TENTATIVE_FACTOR;
             let deadline = Instant::now() + limit.max(TENTATIVE_MIN);
             Ok(self.run_calibration(case, &|| Instant::now() > deadline).ok())
-        })?;
+        };
+        let profile = self.hunt.strategy.calibrate(&measure, &begin_opening)?;
         let mut journal = self.journal();
         for text in profile.iter().flat_map(|profile| &profile.warnings) {
             journal.add_warning(Reason::Unsupported, text);
         }
-        journal.knowledge.profile = profile.filter(|_| !self.runner.is_stopped());
-        if journal.knowledge.profile.is_some() {
+        if let Some(profile) = profile.filter(|_| !self.runner.is_stopped()) {
+            journal.knowledge.profile = Some(profile);
             let runs = Vec::from_iter(std::mem::take(&mut journal.calibration_runs).into_values());
             self.save(&journal);
             journal.release_runs(&self.runner.directory, &runs);
         }
-        Ok(())
+        Ok(opening.into_inner())
+    }
+
+    /// Starts the next case of the opening, if there is one. The other runs of the calibration can
+    /// take all the time of a short hunt.
+    fn begin_case<'scope>(
+        &'scope self,
+        estimate: &Profile,
+        scope: &'scope Scope<'scope, '_>,
+    ) -> Option<ScopedJoinHandle<'scope, ()>> {
+        let position = {
+            let journal = self.journal();
+            journal.knowledge.work_list.has_waiting_opening(estimate).then_some(journal.position)?
+        };
+        let is_over = || self.runner.is_stopped() || position >= self.hunt.cases_max;
+        let slot = self.runner.capacity.acquire(Purpose::Case, &is_over)?;
+        let proposal = self.propose(position).map_err(|it| self.fail(it)).ok()?;
+        Some(scope.spawn(move || {
+            match self.run_proposal(position, proposal, &|| false) {
+                Ok(Some(observed)) => self.follow_up_and_record(Some(position), observed),
+                Ok(None) => {}
+                Err(failure) => self.fail(failure),
+            }
+            drop(slot);
+        }))
     }
 
     fn run_calibration(
@@ -78,8 +122,10 @@ impl Search<'_> {
         };
         self.record(None, self.examine(&mut observed), &mut observed);
         let mut journal = self.journal();
-        journal.calibration_cases = journal.tally.cases;
-        journal.calibration_inconclusive = journal.tally.cases - journal.conclusive_cases();
+        let is_conclusive =
+            observed.tried.outcome == CaseOutcome::Valid || observed.has_otherwise_passed();
+        journal.calibration_cases += 1;
+        journal.calibration_inconclusive += u64::from(!is_conclusive);
         // Shared nodes have to show in a run without faults that they are still healthy.
         if !self.runner.has_shared_nodes() {
             journal

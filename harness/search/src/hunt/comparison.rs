@@ -29,6 +29,14 @@ pub(super) struct Comparisons {
 }
 
 impl Comparisons {
+    fn clear(&mut self, faults: Vec<(Symptom, Cause)>) {
+        for fault in faults {
+            if !self.cleared.contains(&fault) {
+                self.cleared.push(fault);
+            }
+        }
+    }
+
     fn is_due(&mut self, faults: &[(Symptom, Cause)]) -> bool {
         if faults.iter().any(|it| !self.cleared.contains(it)) {
             return true;
@@ -60,13 +68,17 @@ impl Search<'_> {
         let overtime = if decides_verdict { OVERTIME } else { Duration::ZERO };
         let is_late = || self.runner.deadline.is_some_and(|it| Instant::now() >= it + overtime);
         let stop = || self.runner.is_aborted() || is_late();
-        match repeat_remaining_steps(self.runner, recipe, &case.symptom, &stop) {
+        let add_if_unseen =
+            |observed: &mut Observation, symptom: &Symptom| self.add_if_unseen(observed, symptom);
+        match repeat_remaining_steps(self.runner, recipe, &case.symptom, &stop, &add_if_unseen) {
             Triage::Different(failed) => return Some(*failed),
-            Triage::Attributed => comparisons().cleared.extend(faults),
-            Triage::Undecided if decides_verdict && is_late() => {
-                let text = "time ran out before a case with the symptom of a known finding could \
-                            be tested for another bug";
-                self.journal().add_limit(Reason::Other, text);
+            Triage::Attributed => comparisons().clear(faults),
+            Triage::Undecided if decides_verdict && !self.runner.is_aborted() => {
+                let why = if is_late() { "time ran out" } else { "its repetitions had no result" };
+                let text = format!(
+                    "whether a case with the symptom of a known finding has another bug: {why}"
+                );
+                self.journal().add_limit(Reason::Other, &text);
             }
             Triage::Undecided => {}
         }

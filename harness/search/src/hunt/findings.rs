@@ -3,6 +3,7 @@
 use super::{STORED_MAX, Search};
 use crate::analysis::observation::Observation;
 use crate::analysis::recipe::Recipe;
+use crate::analysis::symptom::Symptom;
 use crate::execution::disambiguate::disambiguate;
 use crate::execution::triage::{Triage, repeat_with_weaker_faults, triage};
 use crate::findings::finding::Finding;
@@ -65,9 +66,7 @@ impl Search<'_> {
     }
 
     fn replace_run(&self, finding: &mut Finding, failed: &mut Observation) {
-        let directory = &self.runner.directory;
-        let original = finding.improve(&failed.recipe(), Some(failed), Rate::default(), directory);
-        finding.similar_runs.extend(original);
+        finding.replace_run(failed, &self.runner.directory);
         self.journal().locate_faults(finding);
     }
 
@@ -111,6 +110,17 @@ impl Search<'_> {
             Triage::Attributed => finding.is_attributed = true,
             Triage::Different(mut failed) => self.replace_run(finding, &mut failed),
             Triage::Undecided => {}
+        }
+    }
+
+    /// Reports a symptom that a repetition has had by chance, unless the hunt knows it.
+    pub(super) fn add_if_unseen(&self, observed: &mut Observation, symptom: &Symptom) {
+        let mut journal = self.journal();
+        let is_unseen = journal.findings.iter().all(|it| !it.symptom.covers(symptom))
+            && journal.known.iter().all(|it| !it.entry.has_symptom(symptom));
+        if is_unseen && observed.focus_on(symptom) {
+            let finding = Finding::new(observed, &self.runner.directory);
+            self.add_findings(&mut journal, 0, Vec::from_iter(finding));
         }
     }
 

@@ -133,9 +133,7 @@ impl Search<'_> {
         self.update(finding.number, |it| {
             it.awaits_comparison = false;
             if let Some(mut failed) = failed {
-                let (recipe, directory) = (failed.recipe(), &self.runner.directory);
-                let original = it.improve(&recipe, Some(&mut failed), Rate::default(), directory);
-                it.similar_runs.extend(original);
+                it.replace_run(&mut failed, &self.runner.directory);
             }
         });
     }
@@ -191,18 +189,8 @@ impl Search<'_> {
             let _ = recipes.send((recipe.clone(), rate));
             self.update(number, |it| _ = it.improve(recipe, observed, rate, directory));
         };
-        let add_if_unseen = |observed: &mut Observation, symptom: &Symptom| {
-            let mut journal = self.journal();
-            let is_unseen = journal.findings.iter().all(|it| !it.symptom.covers(symptom))
-                && journal.known.iter().all(|it| !it.entry.has_symptom(symptom));
-            if is_unseen && observed.focus_on(symptom) {
-                self.add_findings(
-                    &mut journal,
-                    0,
-                    Vec::from_iter(Finding::new(observed, directory)),
-                );
-            }
-        };
+        let add_if_unseen =
+            |observed: &mut Observation, symptom: &Symptom| self.add_if_unseen(observed, symptom);
         let listener = Listener { improved: &mut improved, progress: &mut |_| {} };
         let budget = ShrinkBudget::runs(SHRINK_RUNS_MAX);
         let mut shrinker = Shrinker::new(self.runner, original, budget, listener)?;

@@ -165,11 +165,12 @@ impl Search<'_> {
 
     fn run(&self) {
         self.recover_runs();
-        if let Err(failure) = self.calibrate() {
-            return self.fail(failure);
-        }
         std::thread::scope(|scope| {
-            let threads = [scope.spawn(|| self.recheck_known()), scope.spawn(|| self.search())];
+            let mut threads = match self.calibrate(scope) {
+                Ok(opening) => opening,
+                Err(failure) => return self.fail(failure),
+            };
+            threads.extend([scope.spawn(|| self.recheck_known()), scope.spawn(|| self.search())]);
             if self.policy.follows_up_failures() {
                 self.minimize_findings(&|| {
                     !threads.iter().all(std::thread::ScopedJoinHandle::is_finished)
@@ -325,6 +326,10 @@ impl Search<'_> {
         position: u64,
         stop: &dyn Fn() -> bool,
     ) -> Result<Option<Observation>, Failure> {
+        self.run_proposal(position, self.propose(position)?, stop)
+    }
+
+    fn propose(&self, position: u64) -> Result<Proposal, Failure> {
         let mut journal = self.journal();
         let index = journal.subject.shard.index(position);
         let (seed, known) = (Seed(case_seed(journal.seed, index)), journal.known_causes(position));
@@ -337,15 +342,26 @@ impl Search<'_> {
         if !position.is_multiple_of(LATE_DUPLICATES_EVERY) {
             case.shorten_wait_for_duplicates();
         }
-        let needs_faults =
-            journal.knowledge.profile.as_ref().is_some_and(|it| !it.faults.is_empty());
         if self.policy.saves_each_case() {
             // A resumed hunt must not use the directory of this case again.
             journal.position = journal.position.max(position + 1);
             self.save(&journal);
         }
         drop(journal);
-        let case = self.continuing(case);
+        Ok(Proposal { case: self.continuing(case), row })
+    }
+
+    fn run_proposal(
+        &self,
+        position: u64,
+        Proposal { case, row }: Proposal,
+        stop: &dyn Fn() -> bool,
+    ) -> Result<Option<Observation>, Failure> {
+        let (index, needs_faults) = {
+            let journal = self.journal();
+            let profile = journal.knowledge.profile.as_ref();
+            (journal.subject.shard.index(position), profile.is_some_and(|it| !it.faults.is_empty()))
+        };
         let (phase, name) = (
             case.spec.crash_states.map_or(Phase::Search, |_| Phase::CrashStates),
             &index.to_string(),

@@ -2,10 +2,24 @@
 
 use crate::state::journal::Journal;
 use crate::strategies::Progress;
+use harness_config::terminal::screen::harmless_sentence;
 
 impl Journal {
     pub(super) fn fault_points(&self) -> Option<Progress> {
         self.knowledge.work_list.progress(self.knowledge.profile.as_ref()?)
+    }
+
+    pub(super) fn why_opening_is_unfinished(&self, cases: &str) -> Option<String> {
+        let untried = self.knowledge.work_list.untried_opening(self.knowledge.profile.as_ref()?);
+        let (steps, are_given_up): (Vec<_>, Vec<_>) = untried.into_iter().unzip();
+        let remedy = match are_given_up.into_iter().max()? {
+            true => "see the report for why no case had a verdict with",
+            false => "increase --time or --cases for",
+        };
+        Some(harmless_sentence(&format!(
+            "the faults that expose most bugs were not all tried in {cases}; {remedy}: {}",
+            steps.join(", ")
+        )))
     }
 }
 

@@ -244,7 +244,7 @@ impl Reported {
         );
         let marked = finding.marked_run.iter().map(|run| directory.join(run).join("report.html"));
         lines.extend(marked.map(|report| format!("marked  {}", shell::path(&report))));
-        let original = finding.original_run.iter().filter(|it| Some(*it) != finding.run.as_ref());
+        let original = finding.replaced_original_run().into_iter();
         lines.extend(original.map(|run| format!("case    {}", shell::path(&directory.join(run)))));
         let similar = finding.similar_runs.iter().take(SHOWN_LINES_MAX);
         lines.extend(similar.map(|run| format!("similar {}", shell::path(&directory.join(run)))));
@@ -272,7 +272,7 @@ impl Reported {
         let run = finding.run_path(Path::new(if is_deeper { ".." } else { "" }));
         row.report =
             run.map(|run| run.join("report.html")).unwrap_or_default().display().to_string();
-        let original = finding.original_run.iter().filter(|it| Some(*it) != finding.run.as_ref());
+        let original = finding.replaced_original_run().into_iter();
         row.similar_reports =
             original.chain(&finding.similar_runs).map(|run| format!("{run}/report.html")).collect();
         row.marked_report = finding.marked_run.as_ref().map(|run| format!("{run}/report.html"));

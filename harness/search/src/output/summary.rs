@@ -92,7 +92,6 @@ impl Journal {
             (valid + self.calibration_inconclusive).saturating_sub(self.calibration_cases);
         let untested = self.knowledge.profile.iter().flat_map(|it| it.untested(&self.tally.faults));
         let untested = Vec::from_iter(untested.map(display_name)).join(", ");
-        let opening = self.fault_points().map(|it| it.remaining_opening).unwrap_or_default();
         Some(
             if let Some(why) =
                 self.incomplete.as_ref().filter(|_| harness_config::exit::may_faults_remain())
@@ -146,14 +145,8 @@ impl Journal {
                     "only {valid} of {} had a conclusive result; increase --run-time or --rate",
                     self.cases()
                 )
-            } else if !opening.is_empty() {
-                harmless_sentence(&format!(
-                    "the faults that expose most bugs were not all tried in {cases}; increase --time \
-                     or --cases for: {}",
-                    opening.join(", ")
-                ))
             } else {
-                return None;
+                self.why_opening_is_unfinished(&cases)?
             },
         )
     }
@@ -425,7 +418,7 @@ impl Journal {
                 format!("new events are still appearing: {new} in the last quarter of the cases")
             }
         });
-        if let Some(profile) = &self.knowledge.profile {
+        if let Some(profile) = self.knowledge.profile.as_ref().filter(|it| !it.is_estimate) {
             lines.push(format!(
                 "faults were timed for a startup time of {} and a failover time of {}",
                 duration(profile.startup_ms),

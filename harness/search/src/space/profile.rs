@@ -61,6 +61,9 @@ pub struct Profile {
     /// Whether the system's file gives some setting several values.
     #[serde(default)]
     pub(crate) has_varied_settings: bool,
+    /// Whether only the first run of the calibration has ended, so that its times are defaults.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) is_estimate: bool,
 }
 
 /// Refuses the `--faults` of a hunt that a run of this case would refuse.
@@ -186,6 +189,7 @@ impl Profile {
             slowest_operation_ms: None,
             functions: BTreeMap::new(),
             opening: Vec::new(),
+            is_estimate: false,
             has_varied_settings: case.system.configuration.is_some_and(|it| {
                 it.description.initial_settings().values().any(|values| values.len() > 1)
             }),

@@ -7,6 +7,7 @@ use super::journal::Journal;
 use crate::analysis::symptom::{Cause, Symptom, rarest};
 use crate::findings::finding::Finding;
 use crate::findings::known::{KnownFinding, KnownStatus, Listed};
+use checkers_core::reason::Reason;
 use checkers_core::sorting::SharedSort;
 use nemesis::registry::SLOW_CODE;
 
@@ -99,7 +100,18 @@ impl Journal {
         let own = own.filter(|Listed { entry, .. }| {
             entry.awaits_minimization() && entry.has_symptom(&finding.symptom) && is_progress(entry)
         });
-        own.into_iter().for_each(|it| it.continue_with(finding, &self.subject.system));
+        let Some(own) = own else { return };
+        let suspected = own.entry.caused_by.clone();
+        own.continue_with(finding, &self.subject.system);
+        // A newer bug with the same signature could have made the scenario fail with fewer causes.
+        if own.entry.caused_by != suspected {
+            let text = format!(
+                "whether the weaker causes that were found for the unfinished finding {} are those \
+                 of the failure that was accepted",
+                own.entry.name
+            );
+            self.add_limit(Reason::Other, &text);
+        }
     }
 
     fn push(&mut self, mut new: Finding) -> Option<Finding> {

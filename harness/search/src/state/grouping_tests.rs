@@ -57,6 +57,15 @@ fn changed(mut finding: Finding, change: fn(&mut Signature)) -> Finding {
     finding
 }
 
+#[test]
+fn a_crash_accounts_for_its_report_without_an_exit_but_not_the_reverse() {
+    let crash = changed(caused("crashes: full", &[]), |it| it.frames = vec!["insert".to_owned()]);
+    let logged = changed(crash.clone(), |it| it.exit = None);
+    let elsewhere = changed(logged.clone(), |it| it.frames = vec!["remove".to_owned()]);
+    assert!(crash.accounts_for(&logged));
+    assert!(!logged.accounts_for(&crash) && !crash.accounts_for(&elsewhere));
+}
+
 /// Reads a file of known findings that was saved on Windows.
 fn read(text: &str) -> Vec<KnownFinding> {
     let file = tempfile::NamedTempFile::new().unwrap();
@@ -194,6 +203,7 @@ fn an_unfinished_entry_is_continued_and_its_result_reaches_the_next_night() {
     journal.set_known(&read(&text));
     assert_eq!(journal.ending(), Ending::Valid);
     assert!(journal.results("".as_ref()).contains("completed-findings.toml"));
+    assert!(journal.not_tested.iter().any(|it| it.contains("weaker causes")));
     corpus.write_findings(&journal).unwrap();
 
     assert_eq!(night().ending(), Ending::Valid);

@@ -69,8 +69,13 @@ pub struct Knowledge {
 }
 
 pub trait Strategy: Send + Sync {
-    /// Finds out what faults the system can get, before the first case.
-    fn calibrate(&self, _measure: &Measure<'_>) -> Result<Option<Profile>, Failure> {
+    /// Finds out what faults the system can get, before the first case. `on_estimate` gets a
+    /// profile that suffices for the opening, before the slow measurements begin.
+    fn calibrate(
+        &self,
+        _measure: &Measure<'_>,
+        _on_estimate: &dyn Fn(&Profile),
+    ) -> Result<Option<Profile>, Failure> {
         Ok(None)
     }
 

@@ -2,6 +2,7 @@
 
 use super::Grammar;
 use super::rows::Form;
+use crate::analysis::observation::Observation;
 use crate::space::profile::Profile;
 use crate::strategies::{Calibration, Measure};
 use checkers_core::value_path::WeakMoment;
@@ -13,9 +14,10 @@ use nemesis::scenario::Roster;
 use nemesis::scenario::step::StepKind::{self, AwaitLeader, Heal, Inject, Wait};
 use nemesis::scenario::step::{Action, Target};
 use std::collections::BTreeMap;
+use std::thread::ScopedJoinHandle;
 
 /// Calibration waits so long for a new leader.
-const FAILOVER_MS_MAX: u64 = 45_000;
+pub(super) const FAILOVER_MS_MAX: u64 = 45_000;
 /// Enough for a tracer to find the frequent functions, even on a busy machine.
 const PROFILE_MS: u64 = 2500;
 /// The first of these that the system accepts is the size of its largest value.
@@ -33,6 +35,7 @@ impl Grammar {
     pub(super) fn measure_profile(
         &self,
         measure: &Measure<'_>,
+        on_estimate: &dyn Fn(&Profile),
     ) -> Result<Option<Profile>, Failure> {
         let run = |steps: &[StepKind]| {
             measure(&self.admission.admit(self.calibration_draft(steps))?, Calibration::Counted)
@@ -58,12 +61,40 @@ impl Grammar {
             )));
         }
 
+        on_estimate(&Profile { is_estimate: true, ..profile.clone() });
+
         // The system has started once, so a run that fails now only leaves an estimate in place.
         let try_run = |steps: Option<Vec<StepKind>>| run(&steps?).ok()?;
-        let (restart, failover) = std::thread::scope(|scope| {
-            let failover = scope.spawn(|| try_run(failover_steps(&profile, &self.roster)));
-            (try_run(startup_steps(&profile, &self.roster)), failover.join().unwrap_or(None))
-        });
+        let may_load = !profile.is_exclusive;
+        let needs_value_size =
+            may_load && self.has_form(Form::Recording) && !profile.faults.is_empty();
+        let needs_weak_moments = may_load
+            && self.has_form(Form::WeakMoments)
+            && self.uses_events
+            && (has_power_failures || profile.allows_step(Verb::KILL.on_one))
+            && calm.case.supports_value_size();
+        // None of these runs needs the result of another, and a slow system has time for few.
+        let (restart, failover, value_bytes_max, weak_moments, with_slow_code) =
+            std::thread::scope(|scope| {
+                let (profile, case) = (&profile, &calm.case);
+                let failover = scope.spawn(|| try_run(failover_steps(profile, &self.roster)));
+                let value_bytes_max = scope.spawn(move || {
+                    needs_value_size.then(|| self.largest_value(case, profile, measure))?
+                });
+                let weak_moments = scope.spawn(move || {
+                    needs_weak_moments.then(|| self.find_weak_moments(profile, measure))?
+                });
+                let with_slow_code = scope.spawn(move || self.run_with_slow_code(profile, measure));
+                let restart = try_run(startup_steps(profile, &self.roster));
+                let (failover, value_bytes_max) = (result_of(failover), result_of(value_bytes_max));
+                (
+                    restart,
+                    failover,
+                    value_bytes_max,
+                    result_of(weak_moments),
+                    result_of(with_slow_code),
+                )
+            });
         if let Some(observed) = restart {
             let kill = observed.steps.first();
             profile.startup_ms = kill.map_or(profile.startup_ms, |it| it.healed_ms - it.start_ms);
@@ -77,30 +108,35 @@ impl Grammar {
         {
             profile.set_failover_ms(elected_ms - fault.start_ms);
         }
-        if self.has_form(Form::Recording) && !profile.faults.is_empty() && !profile.is_exclusive {
-            profile.value_bytes_max = self.largest_value(&calm.case, &profile, measure);
-        }
-        if self.has_form(Form::WeakMoments)
-            && self.uses_events
-            && !profile.is_exclusive
-            && (has_power_failures || profile.allows_step(Verb::KILL.on_one))
-            && calm.case.supports_value_size()
-        {
-            profile.weak_moments = self.find_weak_moments(&profile, measure).unwrap_or_default();
-        }
+        profile.value_bytes_max = value_bytes_max;
+        profile.weak_moments = weak_moments.unwrap_or_default();
         if profile.allows(SLOW_CODE.name) {
-            self.find_functions(&mut profile, measure)?;
+            self.record_functions(&mut profile, with_slow_code?.as_ref())?;
         }
         Ok(Some(profile))
     }
 
-    /// Without any, the hunt goes on without slowing code, unless that was requested.
-    fn find_functions(&self, profile: &mut Profile, measure: &Measure<'_>) -> Result<(), Failure> {
+    /// The run in which a tracer looks for the frequent functions.
+    fn run_with_slow_code(
+        &self,
+        profile: &Profile,
+        measure: &Measure<'_>,
+    ) -> Result<Option<Observation>, Failure> {
+        if !profile.allows(SLOW_CODE.name) {
+            return Ok(None);
+        }
         let (action, target) = (Action::named(&SLOW_CODE), Target::Nodes(self.roster.victims()));
         let fault = Inject { action, target, length_ms: None };
         let steps = [Wait { ms: profile.warm_up_ms }, fault, Wait { ms: PROFILE_MS }, Heal];
-        let case = self.admission.admit(self.calibration_draft(&steps))?;
-        let observed = measure(&case, Calibration::Uncounted)?;
+        measure(&self.admission.admit(self.calibration_draft(&steps))?, Calibration::Uncounted)
+    }
+
+    /// Without any, the hunt goes on without slowing code, unless that was requested.
+    fn record_functions(
+        &self,
+        profile: &mut Profile,
+        observed: Option<&Observation>,
+    ) -> Result<(), Failure> {
         let found = observed.iter().flat_map(|it| &it.frequent_functions);
         let kinds = BTreeMap::from_iter(found.filter_map(|(node, kind, function)| {
             Some(((&self.roster.labels.get(usize::from(node.0))?.role, kind), function))
@@ -111,10 +147,10 @@ impl Grammar {
             return Ok(());
         }
         profile.faults.retain(|name| name != SLOW_CODE.name);
-        match observed.as_ref().map(|it| &it.tried.outcome) {
+        match observed.map(|it| &it.tried.outcome) {
             Some(CaseOutcome::Vacuous(why) | CaseOutcome::Unknown(why))
                 if profile.requested.contains_key(SLOW_CODE.name)
-                    && !case.spec.allow_missing_faults =>
+                    && !self.base.spec.allow_missing_faults =>
             {
                 Err(Failure::SetUp(format!("--faults {}: {why}", SLOW_CODE.name)))
             }
@@ -150,6 +186,10 @@ impl Grammar {
             (observed.tried.outcome == CaseOutcome::Valid).then_some(bytes)
         })
     }
+}
+
+fn result_of<T>(thread: ScopedJoinHandle<'_, T>) -> T {
+    thread.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic))
 }
 
 /// Nothing if no fault can cause a failover.

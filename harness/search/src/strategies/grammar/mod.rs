@@ -381,8 +381,12 @@ fn mutate<'a>(writer: &mut Writer<'a>, parent: &'a Entry, row: &Row) -> Option<(
 }
 
 impl Strategy for Grammar {
-    fn calibrate(&self, measure: &Measure<'_>) -> Result<Option<Profile>, Failure> {
-        self.measure_profile(measure)
+    fn calibrate(
+        &self,
+        measure: &Measure<'_>,
+        on_estimate: &dyn Fn(&Profile),
+    ) -> Result<Option<Profile>, Failure> {
+        self.measure_profile(measure, on_estimate)
     }
 
     fn propose(

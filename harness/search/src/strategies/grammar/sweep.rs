@@ -2,6 +2,7 @@
 //! Pure.
 
 use super::actions::{action_of, torn_crash};
+use super::calibration::FAILOVER_MS_MAX;
 use super::dimensions::{Aftermath, Effect, Ending, Span, Trigger, Victim};
 use super::points::{BRIEF_ERROR_MS, Place, Point, is_brief_error};
 use super::rows::at_once;
@@ -30,6 +31,9 @@ const ERROR_HANDLING_MS: u64 = 1500;
 
 /// An outage of the opening goes on for so long once the other nodes have taken over.
 const AFTER_FAILOVER_MS: u64 = 1500;
+
+/// The length of its other outages.
+const OPENING_OUTAGE_MS: u64 = 5000;
 
 /// How long the load of a pair runs.
 const LOAD_MS: u64 = 3000;
@@ -113,17 +117,32 @@ impl Writer<'_> {
         }
     }
 
+    /// It needs no measured times, since it begins before the calibration has ended.
     fn append_opening(&mut self, text: &str) -> Option<()> {
         let mut step = StepKind::parse(text, &self.roster)?;
+        let (action, target) = step.action()?;
+        let awaits_successor = *target == Target::Leader && self.longest_ms >= FAILOVER_MS_MAX;
         // Nothing can happen while all nodes are off, but they need writes to lose.
-        let (lead_ms, length_ms) = match step.action()?.0.stops_node() {
+        let (lead_ms, length_ms) = match action.stops_node() {
             true => (self.profile.warm_up_ms - self.profile.first_write_ms(), 0),
-            false => (0, self.draw_ms(Span::Failover) + AFTER_FAILOVER_MS),
+            false => (0, OPENING_OUTAGE_MS),
         };
-        step.set_length_ms(length_ms.min(self.longest_ms).max(20));
+        if !awaits_successor {
+            step.set_length_ms(length_ms.min(self.longest_ms).max(20));
+        }
         self.admit(&step)?;
         self.wait(lead_ms.min(self.longest_ms));
         self.append_fault(step);
+        if awaits_successor {
+            let within_ms = if self.profile.is_estimate {
+                FAILOVER_MS_MAX
+            } else {
+                3 * self.profile.failover_ms
+            };
+            self.steps.push(StepKind::AwaitLeader { is_new: true, within_ms, is_optional: true });
+            self.now_ms += within_ms;
+            self.wait(AFTER_FAILOVER_MS);
+        }
         Some(())
     }
 

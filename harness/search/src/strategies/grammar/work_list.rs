@@ -84,7 +84,7 @@ pub(crate) struct Progress {
     pub(crate) tried: usize,
     pub(crate) remaining: Vec<String>,
     pub(crate) unreachable: Vec<String>,
-    /// Those of the remaining points that a hunt has to try before it can pass.
+    /// The untried steps that a hunt has to try before it can pass, even if it has given them up.
     pub(crate) remaining_opening: Vec<String>,
     pub(crate) is_truncated: bool,
 }
@@ -106,20 +106,43 @@ impl WorkList {
         (Point { name, place, is_repeated: tries.fired > 0 }, tries)
     }
 
-    fn is_open(&self, point: &Point, tries: Tries) -> bool {
-        let mut assigned = self.assignments.values().flat_map(|it| &it.points);
-        !tries.is_given_up() && assigned.all(|it| it.name != point.name)
+    /// Keeps the points that are not given up, not being tried by a case, and not avoided.
+    fn retain_open(&self, points: &mut Vec<(Point, Tries)>, avoided: &[Cause]) {
+        let assigned = self.assignments.values().flat_map(|it| &it.points);
+        let assigned = BTreeSet::from_iter(assigned.map(|it| &it.name));
+        points.retain(|(point, tries)| {
+            !tries.is_given_up() && !assigned.contains(&point.name) && !point.has_any_cause(avoided)
+        });
+    }
+
+    fn points_without_events(&self, profile: &Profile) -> Vec<(Point, Tries)> {
+        points::without_events(profile).into_iter().map(|it| self.with_tries(it)).collect()
+    }
+
+    /// The steps of the opening that have not fired in a case with a verdict, each with whether it
+    /// is given up.
+    pub(crate) fn untried_opening(&self, profile: &Profile) -> Vec<(String, bool)> {
+        let untried = |(point, tries): (Point, Tries)| match point.place {
+            Place::Opening(step) if tries.fired == 0 => Some((step, tries.is_given_up())),
+            _ => None,
+        };
+        self.points_without_events(profile).into_iter().filter_map(untried).collect()
     }
 
     /// The first stage before the events that has a point which no case has begun to try.
     pub(super) fn waiting_stage(&self, profile: &Profile, avoided: &[Cause]) -> Option<Stage> {
-        let points = points::without_events(profile).into_iter().map(|it| self.with_tries(it));
-        let mut untried = points.filter(|(point, tries)| {
-            let fired =
-                if point.stage() == Stage::Opening { tries.fired } else { tries.fired_ever };
-            fired == 0 && self.is_open(point, *tries) && !point.has_any_cause(avoided)
-        });
-        untried.next().map(|(point, _)| point.stage())
+        let mut points = self.points_without_events(profile);
+        self.retain_open(&mut points, avoided);
+        let is_untried = |(point, tries): &&(Point, Tries)| match point.stage() {
+            Stage::Opening => tries.fired == 0,
+            _ => tries.fired_ever == 0,
+        };
+        points.iter().find(is_untried).map(|(point, _)| point.stage())
+    }
+
+    /// Whether the opening has a step that no case has begun to try.
+    pub(crate) fn has_waiting_opening(&self, profile: &Profile) -> bool {
+        self.waiting_stage(profile, &[]) == Some(Stage::Opening)
     }
 
     /// The point that is most due, followed by those that its case can try too.
@@ -131,8 +154,7 @@ impl WorkList {
     ) -> Vec<Point> {
         let Shard { part, of } = self.shard.unwrap_or(Shard::ALL);
         let mut points = self.points(profile);
-        points
-            .retain(|(point, tries)| self.is_open(point, *tries) && !point.has_any_cause(avoided));
+        self.retain_open(&mut points, avoided);
         let is_turn_of_dependencies = stream.below(DEPENDENCIES_ONE_IN) == 0;
         points.sort_by_cached_key(|(point, tries)| {
             // Another shard may never see this event, so its points only come later.
@@ -325,15 +347,11 @@ impl WorkList {
             progress.total += 1;
             match (tries.fired, tries.is_given_up()) {
                 (0, true) => progress.unreachable.push(point.name),
-                (0, false) => {
-                    if let Place::Opening(step) = point.place {
-                        progress.remaining_opening.push(step);
-                    }
-                    progress.remaining.push(point.name);
-                }
+                (0, false) => progress.remaining.push(point.name),
                 _ => progress.tried += 1,
             }
         }
+        progress.remaining_opening.extend(self.untried_opening(profile).into_iter().map(|it| it.0));
         let is_kept = self.witnesses.len() + self.tries.len() + profile.opening.len() > 0;
         (progress.total > 0 && is_kept).then_some(progress)
     }
