@@ -228,6 +228,11 @@ fn a_hunt_without_hints_explains_its_finding_and_keeps_the_image() {
     let words = ["hunt", faults, "--threads=1", "--stop-on=violation", "--json", "--progress=none"];
     let (code, text) = tribunal(directory.path(), &words);
     assert_eq!(code, 1, "{text}");
+    // A torn power failure among many other faults may have come first, and has no explanation.
+    fs::remove_dir_all(directory.path().join("store")).unwrap();
+    let words = [&words[..], &["--strategy=crash-states,-power-failures"]].concat();
+    let (code, text) = tribunal(directory.path(), &words);
+    assert_eq!(code, 1, "{text}");
     let hunt =
         fs::read_dir(directory.path().join("store/hunts")).unwrap().next().unwrap().unwrap().path();
     let journal: Value =
