@@ -6,7 +6,7 @@ use checkers_core::service::calls::Calls;
 use checkers_core::service::listing::Guarantee;
 use checkers_core::service::supervision::Supervised;
 use checkers_core::service::test_command;
-use harness_config::checks::{CheckSetting, FIRST_START};
+use harness_config::checks::{CheckSetting, FIRST_START, SPARE_SETUP};
 use nemesis::registry::{self, FaultType};
 use nemesis::scenario::{Roster, Scenario};
 use std::collections::BTreeMap;
@@ -144,8 +144,9 @@ impl TestCase {
 
     /// Whether power failures spare what the nodes wrote before the workload began.
     pub fn has_durable_setup(&self) -> bool {
-        (self.is_service() || self.spec.opening && !self.runs_in_memory())
-            && !self.spec.checks.contains(&CheckSetting::Enable(FIRST_START.to_owned()))
+        let is_default = (self.is_service() || self.spec.opening && !self.runs_in_memory())
+            && !self.spec.checks.contains(&CheckSetting::Enable(FIRST_START.to_owned()));
+        self.spec.checks.iter().rev().find_map(|it| it.switch(SPARE_SETUP)).unwrap_or(is_default)
     }
 
     /// Whether it spends real time on the default wait for duplicates.

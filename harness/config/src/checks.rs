@@ -33,6 +33,8 @@ audit=false
     send no requests that only collect evidence, such as the baseline
 first-start=false
     leave out the crash states before the first response
+spare-setup=true
+    power failures spare what the nodes wrote before the workload began
 fixture-recovery=false
     an explored test may need new module and session fixtures after a fault
 ignore-panic=REGEX
@@ -48,12 +50,13 @@ fn switches() -> impl Iterator<Item = &'static str> + Clone {
     checkers_core::check_table::switches().chain([checkers::audit::CHECKER])
 }
 
-const OTHER_KEYS: [&str; 12] = [
+const OTHER_KEYS: [&str; 13] = [
     "all",
     STOPS_ON_SKEW,
     ATOMIC_SCANS,
     MAJORITY,
     FIRST_START,
+    SPARE_SETUP,
     CHILD_EXITS,
     FIXTURE_RECOVERY,
     "duplicates-within",
@@ -65,6 +68,9 @@ const OTHER_KEYS: [&str; 12] = [
 
 /// Whether a system has to recover from a crash during its first start.
 pub const FIRST_START: &str = "first-start";
+
+/// Whether power failures spare what the nodes wrote before the workload began.
+pub const SPARE_SETUP: &str = "spare-setup";
 
 /// Whether a node exits on purpose when it finds the clocks too far apart.
 const STOPS_ON_SKEW: &str = "stops-on-skew";
@@ -111,6 +117,17 @@ pub enum CheckSetting {
     RecoverWithin(Duration),
     LogPattern(String),
     IgnorePanic(String),
+}
+
+impl CheckSetting {
+    /// The value that it gives to this key, if it names it.
+    pub fn switch(&self, name: &str) -> Option<bool> {
+        match self {
+            Self::Enable(key) if key == name => Some(true),
+            Self::Disable(key) if key == name => Some(false),
+            _ => None,
+        }
+    }
 }
 
 impl FromStr for CheckSetting {

@@ -182,7 +182,7 @@ fn a_hunt_begins_with_its_opening_and_is_unknown_until_that_has_been_tried() {
         observed.steps.retain(|step| step.fault != "pause");
         observed
     };
-    let journal = hunt((new_journal(), directory.path()), 1, 1, &without_pauses);
+    let journal = hunt((new_journal(), directory.path()), 1, 3, &without_pauses);
     let opening = &journal.knowledge.profile.as_ref().unwrap().opening;
     assert_eq!(opening, &["power-off all", "isolate the leader", "pause the leader"]);
     let headline = journal.headline();
@@ -190,7 +190,7 @@ fn a_hunt_begins_with_its_opening_and_is_unknown_until_that_has_been_tried() {
         journal.ending() == Ending::Unknown && headline.ends_with("for: pause the leader"),
         "{headline}"
     );
-    let journal = hunt((journal, directory.path()), 1, 2, &|case| observation(case, false));
+    let journal = hunt((journal, directory.path()), 1, 4, &|case| observation(case, false));
     assert_eq!(journal.ending(), Ending::Valid);
 
     let journal = hunt((new_journal(), directory.path()), 1, 20, &without_pauses);
@@ -250,6 +250,44 @@ fn a_case_counts_with_an_accepted_finding_only_if_it_passes_without_that_action(
         let (directory, mut journal) = (tempfile::tempdir().unwrap(), new_journal());
         journal.set_known(&[KnownFinding::of(&accepted, "raft")]);
         let journal = hunt((journal, directory.path()), 1, 200, &execute);
+        assert!(!journal.findings.is_empty());
+        assert_eq!(journal.ending(), ending, "{}", journal.results(directory.path()));
+    }
+}
+
+#[test]
+fn an_accepted_power_failure_does_not_explain_a_loss_that_a_kill_causes_too() {
+    for (has_second_bug, ending) in [(false, Ending::Valid), (true, Ending::Invalid)] {
+        let previous_classes = Mutex::new(Vec::new());
+        let execute = |case: &TestCase| {
+            let passing = observation(case, false);
+            let classes = Vec::from_iter(passing.steps.iter().map(|it| Cause::of(it).class));
+            let previous =
+                std::mem::replace(&mut *previous_classes.lock().unwrap(), classes.clone());
+            // Only the previous case with kills in place of its power failures shows the second bug.
+            let weakened = Vec::from_iter(previous.iter().map(|it| it.replace("power", "kill")));
+            let effect = match classes.iter().any(|it| it == "power") {
+                true => Effect::UnsyncedLoss,
+                false if has_second_bug && classes == weakened && classes != previous => {
+                    Effect::Restart
+                }
+                false => return passing,
+            };
+            let mut failing = observation(case, true);
+            failing.violations[0].caused_by = Causes::from_iter([effect]);
+            failing
+        };
+        let accepted = Finding {
+            symptom: LOSS.violations[0].symptom.clone(),
+            caused_by: Some(Causes::from_iter([Effect::UnsyncedLoss])),
+            causes: vec![Cause::new("power", false)],
+            is_minimized: true,
+            rate: Rate { failed: 10, runs: 10 },
+            ..Finding::default()
+        };
+        let (directory, mut journal) = (tempfile::tempdir().unwrap(), new_journal());
+        journal.set_known(&[KnownFinding::of(&accepted, "raft")]);
+        let journal = hunt((journal, directory.path()), 1, 5, &execute);
         assert!(!journal.findings.is_empty());
         assert_eq!(journal.ending(), ending, "{}", journal.results(directory.path()));
     }

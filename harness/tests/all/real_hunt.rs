@@ -149,6 +149,50 @@ fn a_hunt_does_not_pass_if_a_requested_fault_never_took_effect() {
     assert!(code == 2 && text.contains("never took effect"), "{text}");
 }
 
+/// Registers in memory, whose values `limit` changes or refuses.
+fn store_with_limit(limit: &str, tables: &str) -> Option<tempfile::TempDir> {
+    let directory = crash_store("none")?;
+    let node = format!(
+        "import json, sys\nvalues = {{}}\nfor op in map(json.loads, sys.stdin):\n    \
+         answer, value = {{'id': op['id'], 'type': 'ok'}}, op.get('value')\n    \
+         if op['f'] == 'read':\n        answer['value'] = values.get(op['key'])\n    \
+         elif len(str(value)) > 4096:\n        {limit}\n    \
+         else:\n        values[op['key']] = value\n    \
+         print(json.dumps(answer), flush=True)\n"
+    );
+    let system = "[system]\nname = 'limited'\nnodes = 1\nstart = 'python3 node.py'\n\
+                  [client]\nstdio = true\nfunctions = ['read', 'write']\n";
+    fs::write(directory.path().join("node.py"), node).unwrap();
+    fs::write(directory.path().join("tribunal.toml"), [system, tables].concat()).unwrap();
+    Some(directory)
+}
+
+#[test]
+fn a_large_value_may_be_refused_but_must_not_be_damaged_or_end_the_node() {
+    for (limit, expected_code, phrase) in [
+        ("answer['type'] = 'fail'", 0, "values of 16384 bytes"),
+        ("values[op['key']] = value[:4096]", 1, "Unreadable value"),
+        ("pass", 1, "INVALID"),
+        ("sys.exit(3)", 1, "exit code 3"),
+    ] {
+        let Some(directory) = store_with_limit(limit, "") else { return };
+        let hunt = "hunt --cases 2 --run-time 2s --faults slow-all --stop-on violation \
+                    --check converge-within=1s";
+        let (code, text) = tribunal(directory.path(), &words(hunt));
+        assert!(code == expected_code && text.contains(phrase), "{limit}: {text}");
+    }
+}
+
+#[test]
+fn a_fault_whose_command_always_fails_is_named_with_its_error() {
+    let fault = "[faults.compact]\nrun = \"sh -c 'echo no such tool >&2; exit 3'\"\n";
+    let Some(directory) = store_with_limit("answer['type'] = 'fail'", fault) else { return };
+    let hunt = "hunt --cases 3 --run-time 2s --faults slow-all,compact";
+    let (code, text) = tribunal(directory.path(), &words(hunt));
+    let error = "compact never succeeded: exit code 3 on n1: no such tool";
+    assert!(code == 2 && text.contains(error), "{text}");
+}
+
 #[test]
 fn the_warnings_of_a_hunt_are_merged_and_can_be_denied() {
     let Some(directory) = crash_store("none") else { return };

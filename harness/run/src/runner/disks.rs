@@ -70,7 +70,7 @@ pub(crate) fn configure(
     Ok(())
 }
 
-/// Makes the setup durable, for a service or before an opening. Test fixtures often create their
+/// Makes the setup durable, for a service, an opening or a hunt. Test fixtures often create their
 /// databases without syncing, and a power failure at that moment says nothing about the system.
 pub(crate) fn sync_setup(
     case: &TestCase,

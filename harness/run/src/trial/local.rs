@@ -291,6 +291,7 @@ fn adaptation(case: &TestCase, site: &Site, has_disks: bool) -> Adaptation {
     }
     adaptation.opening_ms = case.opening_ms();
     // The first election and the first clients write files after the nodes are ready.
-    adaptation.syncs_at_start = args.opening && case.has_durable_setup() && has_disks;
+    adaptation.syncs_at_start =
+        case.has_durable_setup() && has_disks && (args.opening || !case.is_service());
     adaptation
 }

@@ -69,7 +69,7 @@ pub(super) fn of_setup(case: &TestCase, site: &Site) -> Warnings {
             found.not_tested(Reason::EnvironmentLimit, deployment.link_warnings());
         }
     }
-    let spared = "power failures spare the setup; to test it too: --check first-start=true";
+    let spared = "power failures spare the setup; to test it too: --check spare-setup=false";
     let loses_power = case.faults.iter().any(|it| it.needs.contains(&Need::Disk))
         || case.plan.iter().any(|it| it.does.needs().contains(&Need::Disk))
         || case.scenarios().iter().any(|it| it.needs(Need::Disk));

@@ -2,6 +2,8 @@
 
 use super::recipe::Recipe;
 use super::symptom::{Symptom, Violation};
+use checkers::recovery::Expectation;
+use checkers_core::history::model::Effect;
 use checkers_core::history::notes::Phase;
 use checkers_core::history::{EventType, History, Process};
 use checkers_core::reason::Reason;
@@ -47,6 +49,8 @@ pub struct Observation {
     pub(crate) steps: Vec<TimedStep>,
     /// Which faults had no effect, if others had.
     pub(crate) missed_faults: Option<String>,
+    /// The user's faults whose commands have failed, each with its error.
+    pub(crate) failed_commands: Vec<(String, String)>,
     pub events: EventsFile,
     /// The row of the grammar that its case was drawn from.
     pub(crate) row: Option<&'static str>,
@@ -95,6 +99,7 @@ impl Observation {
             evidence_ms: Vec::new(),
             steps: Vec::new(),
             missed_faults: None,
+            failed_commands: Vec::new(),
             events: EventsFile::default(),
             row: None,
             cost_us: 0,
@@ -203,6 +208,9 @@ impl Observation {
         if observed.case.spec.events {
             observed.slowest_operation_ms = slowest_operation_ms(&history);
         }
+        let failed = history.model().faults.iter().filter(|it| it.effect == Effect::Indeterminate);
+        let own = failed.filter(|it| observed.case.roster().commands.contains_key(&it.name));
+        observed.failed_commands = own.map(|it| (it.name.clone(), it.result.clone())).collect();
         let is_invalid = judgements.iter().any(|it| matches!(it.verdict, Verdict::Invalid { .. }));
         if is_invalid {
             let ops = judgements.iter().flat_map(|judgement| match &judgement.verdict {
@@ -266,11 +274,13 @@ impl Observation {
         let heals = BTreeMap::from_iter(heals.map(|it| (it.at.index, it)));
         // For writes and for reads: the last heal, until one of them succeeds.
         let mut healed_ms = [None; 2];
+        let mut expectation = Expectation::default();
+        expectation.reads = self.case.workload.looks;
         for (index, event) in history.events().iter().enumerate() {
             let time_ms = event.time_ns.saturating_sub(main_ns) / 1_000_000;
             let is_ok = event.process != Process::NEMESIS && event.kind == EventType::Ok;
             self.tried.acknowledged += u64::from(is_ok);
-            let is_read = is_ok && self.case.workload.looks.contains(&history.text(event.f));
+            let is_read = is_ok && expectation.is_read(history, event);
             if let Some(since_ms) = healed_ms[usize::from(is_read)].take_if(|_| is_ok) {
                 self.longest_recovery_ms =
                     self.longest_recovery_ms.max(time_ms.saturating_sub(since_ms));

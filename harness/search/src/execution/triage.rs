@@ -92,7 +92,7 @@ pub(crate) fn repeat_with_weaker_faults(
 }
 
 /// Gives a step the class and the reach of a cause, and says whether that is possible.
-fn weaken(step: &mut TimedStep, cause: &Cause) -> bool {
+pub(crate) fn weaken(step: &mut TimedStep, cause: &Cause) -> bool {
     let mut actions = [Action::Kill, Action::PowerOff(None), Action::Pause].into_iter();
     let Some(weaker) = actions.find(|it| it.name() == cause.class) else { return false };
     (step.fault, step.hits_most) = (cause.class.clone(), cause.hits_most);

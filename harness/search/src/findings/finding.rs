@@ -280,6 +280,15 @@ impl Finding {
         self.caused_by.is_some() && self.test().is_empty() && !is_proven
     }
 
+    /// Its faults without their events, if those only make its scenario more reliable.
+    pub(crate) fn causes_at_any_time(&self) -> Option<Vec<Cause>> {
+        let has_optional_events = self.caused_by.is_some()
+            && self.needed_events.is_empty()
+            && self.causes.iter().any(|it| it.event.is_some());
+        let at_any_time = self.causes.iter().map(|it| Cause { event: None, ..it.clone() });
+        has_optional_events.then(|| at_any_time.collect())
+    }
+
     fn has_fault_near(&self, event: &String) -> bool {
         self.nearby_events.contains(event)
             || self.causes.iter().any(|it| it.event_name().as_ref() == Some(event))

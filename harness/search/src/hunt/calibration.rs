@@ -64,6 +64,13 @@ impl Search<'_> {
             journal.add_warning(Reason::Unsupported, text);
         }
         if let Some(profile) = profile.filter(|_| !self.runner.is_stopped()) {
+            if let Some(bytes) = profile.refused_value_bytes {
+                let text = format!(
+                    "values of {bytes} bytes, since a run with them did not pass; to see why, use \
+                     `tribunal run --value-size {bytes}`"
+                );
+                journal.add_limit(Reason::Other, &text);
+            }
             journal.knowledge.profile = Some(profile);
             let runs = Vec::from_iter(std::mem::take(&mut journal.calibration_runs).into_values());
             self.save(&journal);

@@ -6,11 +6,12 @@ use super::Search;
 use crate::analysis::observation::Observation;
 use crate::analysis::recipe::Recipe;
 use crate::analysis::symptom::{Cause, Symptom};
-use crate::execution::triage::{Triage, repeat_remaining_steps};
+use crate::execution::triage::{Triage, repeat_remaining_steps, weaken};
 use crate::findings::finding::Finding;
 use crate::space::coverage::Coverage;
 use checkers_core::reason::Reason;
 use harness_run::verdict::injected::TimedStep;
+use nemesis::registry::Verb;
 use std::sync::PoisonError;
 use std::time::{Duration, Instant};
 
@@ -58,7 +59,8 @@ impl Search<'_> {
         let journal = self.journal();
         // With an accepted finding, the result decides the verdict.
         let decides_verdict = journal.entry_of(case).is_some();
-        let recipe = Recipe { admission: self.hunt.strategy.admission(), ..observed.recipe() };
+        let mut recipe = Recipe { admission: self.hunt.strategy.admission(), ..observed.recipe() };
+        recipe.admission.profile.clone_from(&journal.knowledge.profile);
         let recipe = without_triggers(&recipe, case, similar, &journal.knowledge.coverage)?;
         drop(journal);
         let faults =
@@ -103,12 +105,24 @@ fn without_triggers(
             None => needed.iter().any(|it| hit.contains(it)) && has_action_of(fault, finding),
         }
     };
-    let is_kept = |step: &&TimedStep| !similar.iter().any(|it| is_trigger(&Cause::of(step), it));
-    let steps = Vec::from_iter(recipe.steps.iter().filter(is_kept).cloned());
+    let is_kept = |step: &TimedStep| !similar.iter().any(|it| is_trigger(&Cause::of(step), it));
+    // Another bug may show only after the restart that a power failure brings.
+    let as_kill = |mut step: TimedStep| {
+        let kill = Cause::new(Verb::KILL.name, step.hits_most);
+        (Cause::of(&step).includes(&kill) && weaken(&mut step, &kill)).then_some(step)
+    };
+    let remaining = |keeps_restarts: bool| {
+        let steps = recipe.steps.iter().cloned().filter_map(|step| match is_kept(&step) {
+            true => Some(step),
+            false => as_kill(step).filter(|it| keeps_restarts && is_kept(it)),
+        });
+        recipe.with_steps(&Vec::from_iter(steps))
+    };
+    let rest =
+        Some(remaining(true)).filter(Recipe::is_permitted).unwrap_or_else(|| remaining(false));
     // No node starts without another fault.
-    let has_faults = !steps.iter().all(TimedStep::is_at_startup);
-    (has_faults && steps.len() < recipe.steps.len() && !recipe.is_rewound())
-        .then(|| recipe.with_steps(&steps))
+    let has_faults = !rest.steps.iter().all(TimedStep::is_at_startup);
+    (has_faults && rest.steps != recipe.steps && !recipe.is_rewound()).then_some(rest)
 }
 
 /// Whether a fault does what the most specific fault of a finding does, at whatever moment.

@@ -127,6 +127,9 @@ impl Hunt<'_> {
         progress.finish();
         search.exchange_corpus(&|_| {});
         let mut journal = search.journal().clone();
+        for text in journal.failing_commands() {
+            journal.add_warning(Reason::CommandFailed, &text);
+        }
         if let Some(Err(why)) =
             journal.code_coverage.as_mut().map(|it| it.summarize(&self.runner.directory))
         {

@@ -137,7 +137,9 @@ impl Journal {
                  exclude their faults with --faults default,-NAME"
                 )
             } else if !self.is_mostly_inconclusive() && !untested.is_empty() {
-                format!("{untested} never took effect in {cases}; increase --time")
+                let cause = self.failing_commands().into_iter().next();
+                let remedy = cause.as_deref().unwrap_or("increase --time");
+                format!("{untested} never took effect in {cases}; {remedy}")
             } else if self.has_retried == Some(false) {
                 format!("no request was retried in {cases}; use faults that lose replies")
             } else if self.is_mostly_inconclusive() || searched == 0 {

@@ -43,6 +43,9 @@ pub struct Profile {
     /// The largest padded value that the system has accepted.
     #[serde(default)]
     pub(crate) value_bytes_max: Option<u32>,
+    /// The smallest size of values with which a run has not passed.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) refused_value_bytes: Option<u32>,
     /// From a run with markers, the weakest first.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) weak_moments: Vec<checkers_core::value_path::WeakMoment>,
@@ -184,6 +187,7 @@ impl Profile {
             warm_up_ms: WARM_UP_MS,
             startup_ms: 1000,
             value_bytes_max: None,
+            refused_value_bytes: None,
             weak_moments: Vec::new(),
             election_ms: None,
             slowest_operation_ms: None,

@@ -250,7 +250,7 @@ impl Journal {
         });
         // The cause of a bug that seems fixed has to be tested again.
         let listed = self.known.iter().filter(|it| it.passes == 0 || self.occurrence(it).is_some());
-        let listed = listed.map(|it| (it.entry.symptom(), it.entry.causes()));
+        let listed = listed.map(|it| it.entry.to_finding());
         let avoided = |(symptom, causes): (Symptom, Vec<Cause>)| {
             // Functions take turns anyway, and a bug under one says nothing about the others.
             let cause = rarest(&causes).filter(|it| it.class != SLOW_CODE.class)?;
@@ -262,9 +262,12 @@ impl Journal {
                 && allowed.all(|it| Cause::new(it, false).exceeds(&causes).is_none());
             (cause.event.is_some() || is_fatal || position.is_multiple_of(2)).then(|| cause.clone())
         };
-        let found = found.map(|it| (it.symptom.clone(), it.causes.clone()));
+        let triggers = listed.chain(found.cloned()).flat_map(|it| {
+            let at_any_time = it.causes_at_any_time();
+            [Some(it.causes), at_any_time].map(|causes| Some((it.symptom.clone(), causes?)))
+        });
         let mut causes = Vec::new();
-        for cause in listed.chain(found).filter_map(avoided) {
+        for cause in triggers.flatten().filter_map(avoided) {
             causes.push(cause);
             let is_avoided =
                 |fault: &String| causes.iter().any(|it| Cause::new(fault, false).includes(it));

@@ -66,6 +66,18 @@ fn a_crash_accounts_for_its_report_without_an_exit_but_not_the_reverse() {
     assert!(!logged.accounts_for(&crash) && !crash.accounts_for(&elsewhere));
 }
 
+#[test]
+fn a_fault_whose_event_is_not_needed_is_avoided_at_other_times_too() {
+    let event = targets_core::events::Event::Election;
+    let (kill, name) = (Cause::new("kill", false), event.in_step(false));
+    let causes = vec![Cause { event: Some((event, false)), ..kill.clone() }];
+    for (needed_events, is_avoided) in [(Vec::new(), true), (vec![name], false)] {
+        let accepted =
+            Finding { causes: causes.clone(), needed_events, ..caused("durability", &[Restart]) };
+        assert_eq!(kill.includes_any(&hunt(&[accepted]).known_causes(0)), is_avoided);
+    }
+}
+
 /// Reads a file of known findings that was saved on Windows.
 fn read(text: &str) -> Vec<KnownFinding> {
     let file = tempfile::NamedTempFile::new().unwrap();

@@ -104,6 +104,9 @@ pub struct Journal {
     /// The failing cases that went on after their crashes, and passed every other check.
     #[serde(default)]
     pub(crate) otherwise_passed: u64,
+    /// By the name of a user's fault, how its command has last failed.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    command_failures: BTreeMap<String, String>,
     #[serde(default)]
     pub(crate) suspicious_lines: SuspiciousLines,
     #[serde(default)]
@@ -157,6 +160,7 @@ impl Journal {
             earlier_hunts: Vec::new(),
             known: Vec::new(),
             otherwise_passed: 0,
+            command_failures: BTreeMap::new(),
             suspicious_lines: SuspiciousLines::default(),
             ordinary_lines: OrdinaryLines::default(),
             written_files: Arc::default(),
@@ -237,6 +241,7 @@ impl Journal {
         }
         self.has_retried = self.has_retried.max(observed.has_retried);
         self.otherwise_passed += u64::from(observed.has_otherwise_passed());
+        self.command_failures.extend(observed.failed_commands.clone());
         let new = self.tally.reasons.keys().find(|reason| !known.contains_key(*reason));
         // One such case can make the hunt `unknown`, which then refers to its run.
         let has_new_code = unknown_reasons(&observed.judgements)
@@ -295,6 +300,15 @@ impl Journal {
         runs.iter().filter(is_unused).for_each(|run| remove_run(directory, run));
     }
 
+    /// A sentence for each fault of the user's whose command has only failed.
+    pub(crate) fn failing_commands(&self) -> Vec<String> {
+        let failures = self.command_failures.iter();
+        let sentence = |(name, why)| {
+            harmless_sentence(&format!("the command of the fault {name} never succeeded: {why}"))
+        };
+        failures.filter(|it| !self.tally.faults.contains_key(it.0)).map(sentence).collect()
+    }
+
     /// The cases that were checked to their end, except those that only looked for events.
     pub(crate) fn conclusive_cases(&self) -> u64 {
         let discovery = self.discovery();
@@ -350,6 +364,7 @@ impl Journal {
                 Some(join_records([self.earlier.take().unwrap_or_default(), theirs].concat()));
         }
         self.otherwise_passed += other.otherwise_passed;
+        self.command_failures.extend(other.command_failures.clone());
         self.suspicious_lines.add(other.suspicious_lines.new, || None);
         self.ordinary_lines.merge(&other.ordinary_lines);
         for ours in &mut self.known {

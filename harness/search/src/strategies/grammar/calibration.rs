@@ -3,8 +3,10 @@
 use super::Grammar;
 use super::rows::Form;
 use crate::analysis::observation::Observation;
+use crate::analysis::symptom::Symptom;
 use crate::space::profile::Profile;
 use crate::strategies::{Calibration, Measure};
+use checkers::signature::Anomaly;
 use checkers_core::value_path::WeakMoment;
 use harness_case::{CaseDraft, TestCase};
 use harness_config::exit::Failure;
@@ -20,8 +22,9 @@ use std::thread::ScopedJoinHandle;
 pub(super) const FAILOVER_MS_MAX: u64 = 45_000;
 /// Enough for a tracer to find the frequent functions, even on a busy machine.
 const PROFILE_MS: u64 = 2500;
-/// The first of these that the system accepts is the size of its largest value.
-const VALUE_BYTES: [u32; 2] = [16 << 10, 1 << 10];
+/// The larger of these that the system accepts is the size of its largest value.
+const LARGE_VALUE_BYTES: u32 = 16 << 10;
+const SMALL_VALUE_BYTES: u32 = 1 << 10;
 
 impl Grammar {
     pub(super) fn calibration_draft(&self, steps: &[StepKind]) -> CaseDraft {
@@ -74,26 +77,20 @@ impl Grammar {
             && (has_power_failures || profile.allows_step(Verb::KILL.on_one))
             && calm.case.supports_value_size();
         // None of these runs needs the result of another, and a slow system has time for few.
-        let (restart, failover, value_bytes_max, weak_moments, with_slow_code) =
+        let (restart, failover, value_limit, weak_moments, with_slow_code) =
             std::thread::scope(|scope| {
                 let (profile, case) = (&profile, &calm.case);
                 let failover = scope.spawn(|| try_run(failover_steps(profile, &self.roster)));
-                let value_bytes_max = scope.spawn(move || {
-                    needs_value_size.then(|| self.largest_value(case, profile, measure))?
+                let value_limit = scope.spawn(move || {
+                    needs_value_size.then(|| self.try_large_values(case, profile, measure))?
                 });
                 let weak_moments = scope.spawn(move || {
                     needs_weak_moments.then(|| self.find_weak_moments(profile, measure))?
                 });
                 let with_slow_code = scope.spawn(move || self.run_with_slow_code(profile, measure));
                 let restart = try_run(startup_steps(profile, &self.roster));
-                let (failover, value_bytes_max) = (result_of(failover), result_of(value_bytes_max));
-                (
-                    restart,
-                    failover,
-                    value_bytes_max,
-                    result_of(weak_moments),
-                    result_of(with_slow_code),
-                )
+                let (failover, value_limit) = (result_of(failover), result_of(value_limit));
+                (restart, failover, value_limit, result_of(weak_moments), result_of(with_slow_code))
             });
         if let Some(observed) = restart {
             let kill = observed.steps.first();
@@ -108,7 +105,8 @@ impl Grammar {
         {
             profile.set_failover_ms(elected_ms - fault.start_ms);
         }
-        profile.value_bytes_max = value_bytes_max;
+        let ValueLimit { accepted, refused } = value_limit.unwrap_or_default();
+        (profile.value_bytes_max, profile.refused_value_bytes) = (accepted, refused);
         profile.weak_moments = weak_moments.unwrap_or_default();
         if profile.allows(SLOW_CODE.name) {
             self.record_functions(&mut profile, with_slow_code?.as_ref())?;
@@ -171,21 +169,42 @@ impl Grammar {
         Some(harness_run::value_paths::read(observed.run.as_ref()?).weak_moments)
     }
 
-    fn largest_value(
+    /// Nothing if values cannot be padded, or the user has chosen their size.
+    fn try_large_values(
         &self,
         case: &TestCase,
         profile: &Profile,
         measure: &Measure<'_>,
-    ) -> Option<u32> {
+    ) -> Option<ValueLimit> {
         (case.supports_value_size() && case.spec.value_size.is_none()).then_some(())?;
-        VALUE_BYTES.into_iter().find_map(|bytes| {
+        let run = |bytes, calibration| {
             let mut draft = self.calibration_draft(&[Wait { ms: profile.warm_up_ms }]);
             draft.spec.value_size = Some((bytes, bytes));
-            let observed =
-                measure(&self.admission.admit(draft).ok()?, Calibration::Tentative).ok()??;
-            (observed.tried.outcome == CaseOutcome::Valid).then_some(bytes)
-        })
+            measure(&self.admission.admit(draft).ok()?, calibration).ok()?
+        };
+        let is_valid = |it: &Observation| it.tried.outcome == CaseOutcome::Valid;
+        let large = run(LARGE_VALUE_BYTES, Calibration::Tentative);
+        if large.as_ref().is_some_and(is_valid) {
+            return Some(ValueLimit { accepted: Some(LARGE_VALUE_BYTES), refused: None });
+        }
+        if !run(SMALL_VALUE_BYTES, Calibration::Tentative).as_ref().is_some_and(is_valid) {
+            return Some(ValueLimit { accepted: None, refused: Some(SMALL_VALUE_BYTES) });
+        }
+        // It stores padded values, and may refuse a large one, even with an exception in its log.
+        let is_harm =
+            |it: &Symptom| it.anomaly() != Anomaly::Crash || it.signature().exit.is_some();
+        if large.is_some_and(|it| it.symptoms().iter().any(is_harm)) {
+            run(LARGE_VALUE_BYTES, Calibration::Counted);
+        }
+        Some(ValueLimit { accepted: Some(SMALL_VALUE_BYTES), refused: Some(LARGE_VALUE_BYTES) })
     }
+}
+
+/// The sizes of values with which a run has passed, and has not.
+#[derive(Default)]
+struct ValueLimit {
+    accepted: Option<u32>,
+    refused: Option<u32>,
 }
 
 fn result_of<T>(thread: ScopedJoinHandle<'_, T>) -> T {

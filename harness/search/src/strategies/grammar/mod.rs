@@ -40,11 +40,12 @@ use crate::strategies::corpus::Entry;
 use broad_points::LoadPair;
 use dimensions::{Data, Load, Picker};
 use harness_case::{CaseDraft, TestCase, settings_of};
+use harness_config::checks::{CheckSetting, FIRST_START, SPARE_SETUP};
 use harness_config::exit::Failure;
 use harness_config::values::StopOn;
 use harness_config::{CaseSpec, PartialSpec};
 use harness_run::verdict::run_checks;
-use nemesis::registry;
+use nemesis::registry::{self, Verb};
 use nemesis::scenario::Roster;
 use nemesis::scenario::step::StepKind;
 use points::{Place, Point, Stage};
@@ -90,7 +91,10 @@ impl Grammar {
         case: &TestCase,
         given: &PartialSpec,
     ) -> Result<Self, Failure> {
-        let faults = given.faults.clone().map_or_else(|| default_faults(base), Ok)?;
+        let mut faults = given.faults.clone().map_or_else(|| default_faults(base), Ok)?;
+        if name != "crash-states" && may_lose_unsynced_writes(case, &faults) {
+            faults.push(format!("-{}", Verb::POWER_OFF.name));
+        }
         validate_faults(case, &faults)?;
         let is_selected =
             |row: &&Row| match (name, ["recording", "power-failures"].contains(&row.name)) {
@@ -316,6 +320,9 @@ impl Grammar {
             let expected_ms = writer.now_ms + waits_ms + faults * profile.startup_ms;
             self.set_steps(&mut draft.spec, &writer.steps, &writer.roster, expected_ms);
         }
+        if row.form != Form::Recording && !self.is_simulated {
+            spare_setup(&mut draft.spec, &case);
+        }
         draft.spec.seed = Some(seed.0);
         let case = self.admission.admit_within(draft, *free_bytes);
         work_list.discoveries += usize::from(assignment.is_discovery);
@@ -358,6 +365,32 @@ impl Grammar {
             self.run_time_ms.unwrap_or((3 * (fault_ms + interval_ms)).max(10_000)),
         );
     }
+}
+
+/// Every case has a first start, so a file that it leaves unsynced would fail at each power failure
+/// and hide all other bugs. Crash states test the first start instead.
+fn spare_setup(spec: &mut CaseSpec, case: &TestCase) {
+    let is_chosen = |it: &CheckSetting| {
+        it.switch(SPARE_SETUP).is_some() || it.switch(FIRST_START) == Some(true)
+    };
+    if !case.has_durable_setup() && !spec.checks.iter().any(is_chosen) {
+        spec.checks.push(CheckSetting::Enable(SPARE_SETUP.to_owned()));
+    }
+}
+
+/// Whether the user has disclaimed durability, and has not asked for power failures. The writes
+/// that those lose would contradict the consistency model.
+fn may_lose_unsynced_writes(case: &TestCase, faults: &[String]) -> bool {
+    let has_power = |value: &String| {
+        let name = value.split('@').next().unwrap_or(value);
+        registry::members(name).any(registry::FaultType::is_power_failure)
+    };
+    let (defaults, requested): (Vec<_>, Vec<_>) =
+        faults.iter().partition(|it| *it == DEFAULT_FAULTS);
+    case.roster().is_users_system
+        && case.spec.checks.iter().rev().find_map(|it| it.switch("durability")) == Some(false)
+        && !defaults.is_empty()
+        && !requested.into_iter().any(has_power)
 }
 
 /// The faults that a system's file names are only those of `run`, but those that it excludes are

@@ -35,6 +35,9 @@ const AFTER_FAILOVER_MS: u64 = 1500;
 /// The length of its other outages.
 const OPENING_OUTAGE_MS: u64 = 5000;
 
+/// Clients work for so long before and after each of its faults, which need writes to lose.
+const OPENING_WORK_MS: u64 = 1000;
+
 /// How long the load of a pair runs.
 const LOAD_MS: u64 = 3000;
 
@@ -96,7 +99,11 @@ impl Writer<'_> {
                 self.write(&[at_once(effect, &[], &[])], 0, Aftermath::Rest, Ending::Plain)
                     .is_some()
             });
-        self.wait(if is_ended { 0 } else { 200 });
+        self.wait(match points[0].place {
+            Place::Opening(_) => OPENING_WORK_MS.min(self.longest_ms),
+            _ if is_ended => 0,
+            _ => 200,
+        });
         Some(written)
     }
 
@@ -122,16 +129,13 @@ impl Writer<'_> {
         let mut step = StepKind::parse(text, &self.roster)?;
         let (action, target) = step.action()?;
         let awaits_successor = *target == Target::Leader && self.longest_ms >= FAILOVER_MS_MAX;
-        // Nothing can happen while all nodes are off, but they need writes to lose.
-        let (lead_ms, length_ms) = match action.stops_node() {
-            true => (self.profile.warm_up_ms - self.profile.first_write_ms(), 0),
-            false => (0, OPENING_OUTAGE_MS),
-        };
+        // Nothing can happen while all nodes are off.
+        let length_ms = if action.stops_node() { 0 } else { OPENING_OUTAGE_MS };
         if !awaits_successor {
             step.set_length_ms(length_ms.min(self.longest_ms).max(20));
         }
         self.admit(&step)?;
-        self.wait(lead_ms.min(self.longest_ms));
+        self.wait(OPENING_WORK_MS.min(self.longest_ms));
         self.append_fault(step);
         if awaits_successor {
             let within_ms = if self.profile.is_estimate {

@@ -157,6 +157,30 @@ fn every_allowed_pair_of_values_of_two_dimensions_is_drawn() {
 }
 
 #[test]
+fn a_system_that_promises_no_durability_gets_power_failures_only_on_request() {
+    for (flags, expected) in [
+        ("", true),
+        ("--check durability=false", false),
+        ("--check durability=false --faults default,power", true),
+    ] {
+        let profile = calibrated(flags).1.profile.unwrap();
+        assert_eq!(profile.allows_step("power-one"), expected, "{flags}");
+    }
+}
+
+#[test]
+fn only_crash_states_test_the_first_start_unless_the_user_asks_for_it() {
+    for (flags, is_spared) in [("", true), ("--check spare-setup=false", false)] {
+        let (grammar, mut knowledge) = calibrated(&format!("--nodes 1 {flags}"));
+        for (form, expected) in [(Form::Sweep, is_spared), (Form::Recording, false)] {
+            let row = ROWS.iter().find(|it| it.form == form).unwrap();
+            let case = (0..20).find_map(|seed| grammar.draw(row, Seed(seed), &mut knowledge, &[]));
+            assert_eq!(case.unwrap().unwrap().has_durable_setup(), expected, "{flags}");
+        }
+    }
+}
+
+#[test]
 fn a_default_hunt_draws_each_form_of_step_and_its_text_parses_back() {
     let cases = first_cases(500, calibrated(""), &[]);
     for case in cases.iter().filter(|it| it.spec.scenario.is_some()) {

@@ -180,7 +180,20 @@ impl WorkList {
             let is_put_off = is_of_dependency && !is_turn_of_dependencies;
             // Once the broad points have been tried, they have no precedence.
             let stage = if tries.fired_ever == 0 { point.stage() } else { Stage::Events };
-            let turn = (!is_opening, is_put_off, tries.fired, tries.fired_ever, is_foreign, stage);
+            let place_in_opening = match &point.place {
+                Place::Opening(step) if is_opening => {
+                    profile.opening.iter().position(|it| it == step)
+                }
+                _ => None,
+            };
+            let turn = (
+                place_in_opening.unwrap_or(usize::MAX),
+                is_put_off,
+                tries.fired,
+                tries.fired_ever,
+                is_foreign,
+                stage,
+            );
             (turn, is_turn_of_dependencies && !is_of_dependency, cost, tries.missed, stream.draw())
         });
         let Some((first, _)) = points.first().cloned() else { return Vec::new() };

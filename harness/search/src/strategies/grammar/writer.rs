@@ -1,6 +1,7 @@
 //! Fills the holes of a row, and writes the result as the steps of a scenario. Pure.
 
 use super::actions::{Actions, slow_function, torn_crash};
+use super::calibration::FAILOVER_MS_MAX;
 use super::dimensions::{Aftermath, Effect, Ending, Picker, Span, Trigger, Victim};
 use super::rows::{Slot, at_once};
 use crate::analysis::symptom::Cause;
@@ -413,8 +414,9 @@ impl<'a> Writer<'a> {
         } else {
             // Other faults would keep a cluster with slow elections from ever serving.
             let within_ms = election_ms + longest_ms + slow_election_ms;
-            self.steps.push(StepKind::AwaitRecovery { within_ms, is_optional: true });
             self.now_ms += within_ms / 4;
+            let within_ms = if self.profile.is_estimate { FAILOVER_MS_MAX } else { within_ms };
+            self.steps.push(StepKind::AwaitRecovery { within_ms, is_optional: true });
             let work_ms = (1000 * REST_OPERATIONS).checked_div(self.case.rate_per_s().into());
             self.picker.stream.spread(10, work_ms.unwrap_or(0).clamp(10, longest_ms / 2))
         };
