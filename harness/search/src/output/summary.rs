@@ -420,13 +420,17 @@ impl Journal {
                 format!("new events are still appearing: {new} in the last quarter of the cases")
             }
         });
-        if let Some(profile) = self.knowledge.profile.as_ref().filter(|it| !it.is_estimate) {
-            lines.push(format!(
-                "faults were timed for a startup time of {} and a failover time of {}",
-                duration(profile.startup_ms),
-                duration(profile.failover_ms)
-            ));
-        }
+        lines.extend(self.knowledge.profile.iter().map(|profile| {
+            match profile.is_estimate {
+                true => "the hunt ended while it measured the system, so it tried only its opening"
+                    .to_owned(),
+                false => format!(
+                    "faults were timed for a startup time of {} and a failover time of {}",
+                    duration(profile.startup_ms),
+                    duration(profile.failover_ms)
+                ),
+            }
+        }));
         lines.push(format!(
             "up to {} in parallel; minimizing and confirming findings took {}",
             count(self.parallel_runs as u64, "cluster"),

@@ -59,8 +59,6 @@ use writer::Writer;
 
 /// What `--time` leaves beyond the steps. It ends a case whose steps wait for a leader in vain.
 const SPARE_MS: u64 = 15_000;
-/// The opening is spread over cases of this length, which can run side by side.
-const OPENING_CASE_MS: u64 = 10_000;
 /// A row loses its turn if so many draws give no case.
 const DRAWS_MAX: usize = 3;
 
@@ -277,12 +275,12 @@ impl Grammar {
             }
             Form::Discovery => writer.wait(self.run_time_ms.or(load_ms)?),
             Form::Sweep => {
-                let usual_ms = match points.first()?.stage() {
-                    Stage::Opening => OPENING_CASE_MS,
-                    _ if rows.has_verdict() => 2 * length_ms,
-                    _ => length_ms / 2,
+                let usual_ms = if rows.has_verdict() { 2 * length_ms } else { length_ms / 2 };
+                let length_ms = match points.first()?.stage() {
+                    // The opening takes three cases at most, however short the others are.
+                    Stage::Opening => u64::MAX,
+                    _ => self.run_time_ms.unwrap_or(usual_ms),
                 };
-                let length_ms = self.run_time_ms.unwrap_or(usual_ms);
                 assignment
                     .points
                     .extend(writer.sweep(&points, work_list, length_ms)?.into_iter().cloned());

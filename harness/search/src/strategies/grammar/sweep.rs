@@ -144,6 +144,7 @@ impl Writer<'_> {
                 3 * self.profile.failover_ms
             };
             self.steps.push(StepKind::AwaitLeader { is_new: true, within_ms, is_optional: true });
+            // The case's time limit follows from this.
             self.now_ms += within_ms;
             self.wait(AFTER_FAILOVER_MS);
         }
