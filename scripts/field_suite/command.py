@@ -39,6 +39,7 @@ def parse_arguments() -> argparse.Namespace:
     add("--list", action="store_true", help="list the rows, and run nothing")
     add("--program", type=Path, help="the tribunal to test [a new release build]")
     add("--jobs", type=int, default=1, metavar="N", help="rows at a time [1]")
+    add("--hunt", action="store_true", help="a hunt of two minutes in place of each run")
     add("--again", action="store_true", help="repeat rows that this build has finished")
     add("--write", action="store_true", help="write the table of docs/evidence/field.md")
     add("--label", help="the build's name in the table [its version]")
@@ -53,6 +54,8 @@ def parse_arguments() -> argparse.Namespace:
     arguments = parser.parse_args()
     if arguments.jobs < 1:
         raise Refused("--jobs must be at least 1")
+    if arguments.hunt and arguments.as_baseline:
+        raise Refused("the baseline has only runs, so --as-baseline excludes --hunt")
     return arguments
 
 
@@ -92,7 +95,14 @@ def report(row: Row, outcome: Outcome | None) -> None:
     print(f"{line}{outcome.reason if outcome else ''}\n", end="", flush=True)
 
 
-def run_rows(rows: list[Row], program: Path, journal: Journal, cache: Path, jobs: int) -> None:
+def run_rows(
+    rows: list[Row],
+    program: Path,
+    journal: Journal,
+    cache: Path,
+    jobs: int,
+    command: trial.Command = trial.RUN,
+) -> None:
     def finish(row: Row, outcome: Outcome) -> None:
         journal.record(row, outcome)
         report(row, outcome)
@@ -110,7 +120,7 @@ def run_rows(rows: list[Row], program: Path, journal: Journal, cache: Path, jobs
     def run_row(row: Row) -> None:
         directory = journal.path_of(row).with_suffix("")
         try:
-            finish(row, trial.run(row, servers[row.name], program, directory, stop))
+            finish(row, trial.run(row, servers[row.name], program, command, directory, stop))
         except NotRun as error:
             finish(row, Outcome(row.fingerprint, None, str(error)))
         except Interrupted:
@@ -143,14 +153,16 @@ def execute(arguments: argparse.Namespace) -> int:
     work = arguments.work.absolute()
     program = adopt(arguments.program or build_release(), work)
     version = output_of(program, "--version").removeprefix("tribunal ")
-    journal = Journal(program.parent)
+    journal = Journal(program.parent / "hunts" if arguments.hunt else program.parent)
+    journal.directory.mkdir(exist_ok=True)
     print(f"tribunal {version}; the runs are in {journal.directory}", flush=True)
 
     pending = rows if arguments.again else journal.unfinished(rows)
     for row in rows:
         if row not in pending:
             report(row, journal.outcome_of(row))
-    run_rows(pending, program, journal, work / "servers", arguments.jobs)
+    command = trial.HUNT if arguments.hunt else trial.RUN
+    run_rows(pending, program, journal, work / "servers", arguments.jobs, command)
 
     column = Column.of_journal(arguments.label or version, journal, catalogue.rows)
     if arguments.as_baseline:
@@ -158,8 +170,10 @@ def execute(arguments: argparse.Namespace) -> int:
             column = Column(column.build, stored.outcomes | column.outcomes)
         column.write(BASELINE)
         column = Column("current build", {})
-    if arguments.write:
-        page.write(catalogue, [Column.read(BASELINE), column])
+    if arguments.write and arguments.hunt:
+        page.write(catalogue, [column], page.HUNTS)
+    elif arguments.write:
+        page.write(catalogue, [Column.read(BASELINE), column], page.RUNS)
     counts = Counter(status(row, journal.outcome_of(row)) for row in rows)
     print(", ".join(f"{count} {word}" for word, count in counts.items()))
     return 0 if journal.is_all_right(rows) else 1

@@ -9,7 +9,8 @@ from .errors import Refused
 from .results import Column, Outcome, status, write_atomically
 
 PAGE = ROOT / "docs/evidence/field.md"
-BEGIN, END = "<!-- begin scripts/field -->", "<!-- end scripts/field -->"
+# The commands that the markers of the page's generated parts name.
+RUNS, HUNTS = "scripts/field", "scripts/field --hunt"
 PROSE_COLUMNS = 120
 REASON_COLUMNS = 130
 
@@ -74,9 +75,10 @@ def render(catalogue: Catalogue, columns: list[Column]) -> str:
     return "\n".join(lines)
 
 
-def write(catalogue: Catalogue, columns: list[Column]) -> None:
-    before, _, rest = PAGE.read_text().partition(BEGIN)
-    _, found, after = rest.partition(END)
+def write(catalogue: Catalogue, columns: list[Column], part: str) -> None:
+    begin, end = f"<!-- begin {part} -->", f"<!-- end {part} -->"
+    before, _, rest = PAGE.read_text().partition(begin)
+    _, found, after = rest.partition(end)
     if not found:
-        raise Refused(f"{PAGE} lacks the markers {BEGIN} and {END}")
-    write_atomically(PAGE, f"{before}{BEGIN}\n\n{render(catalogue, columns)}\n\n{END}{after}")
+        raise Refused(f"{PAGE} lacks the markers {begin} and {end}")
+    write_atomically(PAGE, f"{before}{begin}\n\n{render(catalogue, columns)}\n\n{end}{after}")

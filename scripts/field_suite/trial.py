@@ -20,6 +20,10 @@ from .results import Outcome, describe_machine
 from .system_file import Table, as_toml, merged, node_count
 from .tools import output_of
 
+Command = tuple[str, ...]
+RUN: Command = ("run", "--deny-warnings", "--json")
+HUNT: Command = ("hunt", "--time", "2m", "--json")
+
 RUN_SECONDS_MAX = 600
 # How long a run may take to heal and to remove its nodes after a signal.
 GRACE_SECONDS = 60
@@ -67,8 +71,15 @@ def supervise(process: subprocess.Popen[bytes], stop: threading.Event) -> float:
     return statistics.mean(loads)
 
 
+def reason_of_hunt(result: Table) -> str:
+    titles = dict.fromkeys(it["title"] for it in result["findings"])
+    return "; ".join(titles) or str(result.get("headline", ""))
+
+
 def reason_for(exit_code: int, result: Table, errors: str) -> str:
     """Why the run ended as it did, from its JSON or else from its error message."""
+    if "fault_points" in result:
+        return reason_of_hunt(result)
     verdict = result.get("verdict")
     if verdict == "invalid":
         failed = (it["checker"] for it in result["judgements"] if it["verdict"] == "invalid")
@@ -91,10 +102,20 @@ def read_result(path: Path) -> Table:
         return {}
 
 
-def run(row: Row, server: Server, program: Path, directory: Path, stop: threading.Event) -> Outcome:
+def run(
+    row: Row,
+    server: Server,
+    program: Path,
+    command: Command,
+    directory: Path,
+    stop: threading.Event,
+) -> Outcome:
     if stop.is_set():
         raise Interrupted
     test = write_project(row, program, directory)
+    # The rest of the time would only minimize the finding.
+    if command == HUNT and row.expected == 1:
+        command = (*command, "--stop-on", "violation")
     output, log = directory / "result.json", directory / "tribunal.log"
     programs = [directory / "bin", *filter(None, [server.programs])]
     with site_of(row, directory) as site, output.open("w") as stdout, log.open("w") as stderr:
@@ -104,7 +125,7 @@ def run(row: Row, server: Server, program: Path, directory: Path, stop: threadin
         output_of(*launcher, program, "--version", shielded=True)
         started = time.monotonic()
         process = subprocess.Popen(
-            [*launcher, program, "run", "--deny-warnings", "--json", *site.flags],
+            [*launcher, program, *command, *site.flags],
             cwd=directory,
             env=user.environment(directory, programs) | site.variables,
             stdin=subprocess.DEVNULL,

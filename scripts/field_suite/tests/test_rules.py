@@ -130,6 +130,15 @@ class Results(WithCatalogue):
         self.assertNotEqual(directories[0], directories[1])
         self.assertEqual(directories[0], directories[2])
 
+    def test_the_table_of_hunts_leaves_that_of_runs_as_it_is(self):
+        path = self.directory / "field.md"
+        parts = [f"<!-- begin {it} -->old<!-- end {it} -->" for it in (page.RUNS, page.HUNTS)]
+        path.write_text("".join(parts))
+        with mock.patch("field_suite.page.PAGE", path):
+            page.write(self.catalogue(), [Column("new", {})], page.HUNTS)
+        self.assertTrue(path.read_text().startswith(parts[0]))
+        self.assertIn("store:safe", path.read_text())
+
     def test_the_baseline_has_only_rows_of_the_suite(self):
         names = {row.name for row in read_catalogue().rows}
         self.assertLessEqual(Column.read(BASELINE).outcomes.keys(), names)
