@@ -264,7 +264,7 @@ fn an_accepted_power_failure_does_not_explain_a_loss_that_a_kill_causes_too() {
             let classes = Vec::from_iter(passing.steps.iter().map(|it| Cause::of(it).class));
             let previous =
                 std::mem::replace(&mut *previous_classes.lock().unwrap(), classes.clone());
-            // Only the previous case with kills in place of its power failures shows the second bug.
+            // Only the previous case with kills for its power failures shows the second bug.
             let weakened = Vec::from_iter(previous.iter().map(|it| it.replace("power", "kill")));
             let effect = match classes.iter().any(|it| it == "power") {
                 true => Effect::UnsyncedLoss,

@@ -18,6 +18,9 @@ const FAILOVER_MS_MIN: u64 = 500;
 /// The same for chains of faults, which also wait for conditions.
 const ELECTION_MS_MIN: u64 = 300;
 
+/// Until the failover time is measured, a case waits so long for a new leader.
+pub(crate) const FAILOVER_MS_MAX: u64 = 45_000;
+
 const WARM_UP_MS: u64 = 1000;
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]

@@ -4,7 +4,7 @@ use super::Grammar;
 use super::rows::Form;
 use crate::analysis::observation::Observation;
 use crate::analysis::symptom::Symptom;
-use crate::space::profile::Profile;
+use crate::space::profile::{FAILOVER_MS_MAX, Profile};
 use crate::strategies::{Calibration, Measure};
 use checkers::signature::Anomaly;
 use checkers_core::value_path::WeakMoment;
@@ -18,8 +18,6 @@ use nemesis::scenario::step::{Action, Target};
 use std::collections::BTreeMap;
 use std::thread::ScopedJoinHandle;
 
-/// Calibration waits so long for a new leader.
-pub(super) const FAILOVER_MS_MAX: u64 = 45_000;
 /// Enough for a tracer to find the frequent functions, even on a busy machine.
 const PROFILE_MS: u64 = 2500;
 /// The larger of these that the system accepts is the size of its largest value.

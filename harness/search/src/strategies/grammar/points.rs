@@ -105,7 +105,7 @@ impl Point {
             _ if self.is_repeated != other.is_repeated => false,
             (Place::Event(own, _), Place::Event(other, _)) => own.shares_case_with(other),
             (Place::Call(.., own), Place::Call(.., other)) => own == other,
-            // Each verb has its own case, so that a long wait for a failover delays no other result.
+            // Each verb has its own case, so that a wait for a failover delays no other result.
             (Place::Opening(own), Place::Opening(other)) => {
                 own.split(' ').next() == other.split(' ').next()
             }

@@ -2,7 +2,6 @@
 //! Pure.
 
 use super::actions::{action_of, torn_crash};
-use super::calibration::FAILOVER_MS_MAX;
 use super::dimensions::{Aftermath, Effect, Ending, Span, Trigger, Victim};
 use super::points::{BRIEF_ERROR_MS, Place, Point, is_brief_error};
 use super::rows::at_once;
@@ -11,6 +10,7 @@ use super::work_list::WorkList;
 use super::writer::{Choice, STEPS_MAX, Writer};
 use crate::space::calls;
 use crate::space::fault_admission::intercepts;
+use crate::space::profile::FAILOVER_MS_MAX;
 use checkers_core::service::calls::Call;
 use nemesis::registry::Feature;
 use nemesis::scenario::Audit;

@@ -1,13 +1,12 @@
 //! Fills the holes of a row, and writes the result as the steps of a scenario. Pure.
 
 use super::actions::{Actions, slow_function, torn_crash};
-use super::calibration::FAILOVER_MS_MAX;
 use super::dimensions::{Aftermath, Effect, Ending, Picker, Span, Trigger, Victim};
 use super::rows::{Slot, at_once};
 use crate::analysis::symptom::Cause;
 use crate::space::coverage::Coverage;
 use crate::space::fault_admission::{FaultAdmission, Refusal, destroys_data};
-use crate::space::profile::Profile;
+use crate::space::profile::{FAILOVER_MS_MAX, Profile};
 use harness_case::TestCase;
 use nemesis::registry::{FaultType, Feature};
 use nemesis::scenario::step::{Action, Relative, StepKind, Target, implicit_target};
