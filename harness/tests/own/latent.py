@@ -56,6 +56,8 @@ def answer(path):
 def serve(connection):
     try:
         while request := connection.recv(4096).decode():
+            while "\r\n\r\n" not in request and (more := connection.recv(4096)):
+                request += more.decode()
             path = request.split()[1]
             if bug == "hangs" and path.count("/") == 2:
                 continue
