@@ -1,7 +1,9 @@
 //! Tests of the rule by which a hunt without findings passes.
 
 use crate::analysis::observation::Observation;
+use crate::space::profile::Profile;
 use crate::state::journal::{Journal, Subject};
+use crate::state::scope::NOT_TESTED_HEADING;
 use checkers_core::reason::Reason;
 use checkers_core::verdict::{Judgement, Verdict};
 use harness_case::CaseDraft;
@@ -46,5 +48,16 @@ fn no_majority_outvotes_a_case_in_which_a_node_stayed_down() {
         let mut journal = hunt(99, 99);
         journal.count_case(&mut observed, Path::new(""));
         assert_eq!(journal.ending(), ending, "{reason:?}");
+    }
+}
+
+#[test]
+fn a_hunt_that_ends_during_its_calibration_lists_what_it_has_left_out() {
+    for is_estimate in [true, false] {
+        let mut journal = hunt(3, 3);
+        journal.knowledge.profile = Some(Profile { is_estimate, ..Profile::default() });
+        let sections = journal.scope_sections(1);
+        let (_, untested) = sections.iter().find(|it| it.0 == NOT_TESTED_HEADING).unwrap();
+        assert_eq!(untested[0].starts_with("large values"), is_estimate, "{untested:?}");
     }
 }

@@ -10,6 +10,9 @@ use std::collections::BTreeSet;
 
 pub(crate) const NOT_TESTED_HEADING: &str = "Not tested";
 
+const ONLY_THE_OPENING: &str = "large values, other loads and faults at events, because the hunt \
+                                ended while it measured the system; increase --time";
+
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Scope {
     workloads: BTreeSet<String>,
@@ -67,19 +70,20 @@ impl Scope {
                 format!("{what}: {}", Vec::from_iter(names.clone()).join(", "))
             }))
         };
+        let mut untested = lists([
+            ("checks that were off or had no evidence", &(checks - decided)),
+            ("faults that need a longer hunt", &(&allowed - &injected)),
+            ("other faults (see --faults)", &others),
+        ]);
+        if profile.is_some_and(|it| it.is_estimate) {
+            untested.insert(0, ONLY_THE_OPENING.to_owned());
+        }
         let sections = [
             (
                 "Tested",
                 lists([("workloads", workloads), ("checks", decided), ("faults", &injected)]),
             ),
-            (
-                NOT_TESTED_HEADING,
-                lists([
-                    ("checks that were off or had no evidence", &(checks - decided)),
-                    ("faults that need a longer hunt", &(&allowed - &injected)),
-                    ("other faults (see --faults)", &others),
-                ]),
-            ),
+            (NOT_TESTED_HEADING, untested),
             ("To test more, add to the system file", additions.clone()),
         ];
         sections
