@@ -169,11 +169,19 @@ fn store_with_limit(limit: &str, tables: &str) -> Option<tempfile::TempDir> {
 
 #[test]
 fn a_large_value_may_be_refused_but_must_not_be_damaged_or_end_the_node() {
+    // A failure that no repetition has is a finding too.
+    let shared = tempfile::tempdir().unwrap();
+    let marker = shared.path().join("has-exited");
+    let exits_once = format!(
+        "import os; os.path.exists({marker:?}) or (os.mkdir({marker:?}), sys.exit(3)); \
+         values[op['key']] = value"
+    );
     for (limit, expected_code, phrase) in [
         ("answer['type'] = 'fail'", 0, "values of 16384 bytes"),
         ("values[op['key']] = value[:4096]", 1, "Unreadable value"),
         ("pass", 1, "INVALID"),
         ("sys.exit(3)", 1, "exit code 3"),
+        (exits_once.as_str(), 1, "exit code 3"),
     ] {
         let Some(directory) = store_with_limit(limit, "") else { return };
         let hunt = "hunt --cases 2 --run-time 2s --faults slow-all --stop-on violation \

@@ -58,7 +58,12 @@ impl Search<'_> {
             let deadline = Instant::now() + limit.max(TENTATIVE_MIN);
             Ok(self.run_calibration(case, &|| Instant::now() > deadline).ok())
         };
-        let profile = self.hunt.strategy.calibrate(&measure, &begin_opening)?;
+        let count_run = |observed| {
+            // A violation is reported even if the hunt has ended, and no slot is given out.
+            let _slot = self.runner.capacity.acquire(Purpose::Case, &|| self.runner.is_stopped());
+            self.count_calibration(observed);
+        };
+        let profile = self.hunt.strategy.calibrate(&measure, &count_run, &begin_opening)?;
         let mut journal = self.journal();
         for text in profile.iter().flat_map(|profile| &profile.warnings) {
             journal.add_warning(Reason::Unsupported, text);
@@ -120,19 +125,14 @@ impl Search<'_> {
             return Ok(Some(observed));
         }
         let mut observed = match self.run_calibration(case, &|| false) {
-            Ok(observed) => self.follow_up(observed),
+            Ok(observed) => self.count_calibration(observed),
             Err(AttemptError::Interrupted) => {
                 self.runner.halt(Ending::Interrupted, String::new());
                 return Ok(None);
             }
             Err(error) => return Err(Failure::SetUp(error.to_string())),
         };
-        self.record(None, self.examine(&mut observed), &mut observed);
         let mut journal = self.journal();
-        let is_conclusive =
-            observed.tried.outcome == CaseOutcome::Valid || observed.has_otherwise_passed();
-        journal.calibration_cases += 1;
-        journal.calibration_inconclusive += u64::from(!is_conclusive);
         // Shared nodes have to show in a run without faults that they are still healthy.
         if !self.runner.has_shared_nodes() {
             journal
@@ -141,5 +141,17 @@ impl Search<'_> {
         }
         self.save(&journal);
         Ok(Some(observed))
+    }
+
+    /// Records a run as a case of the calibration. It may be repeated, so the caller has a slot.
+    fn count_calibration(&self, observed: Observation) -> Observation {
+        let mut observed = self.follow_up(observed);
+        self.record(None, self.examine(&mut observed), &mut observed);
+        let is_conclusive =
+            observed.tried.outcome == CaseOutcome::Valid || observed.has_otherwise_passed();
+        let mut journal = self.journal();
+        journal.calibration_cases += 1;
+        journal.calibration_inconclusive += u64::from(!is_conclusive);
+        observed
     }
 }

@@ -45,6 +45,9 @@ pub enum Calibration {
 pub(crate) type Measure<'a> =
     dyn Fn(&TestCase, Calibration) -> Result<Option<Observation>, Failure> + Sync + 'a;
 
+/// Counts a tentative run as a case, once its setting has turned out to be supported.
+pub(crate) type CountRun<'a> = dyn Fn(Observation) + Sync + 'a;
+
 /// What a strategy has learned. The journal stores it, so that a hunt can be resumed.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct Knowledge {
@@ -74,6 +77,7 @@ pub trait Strategy: Send + Sync {
     fn calibrate(
         &self,
         _measure: &Measure<'_>,
+        _count_run: &CountRun<'_>,
         _on_estimate: &dyn Fn(&Profile),
     ) -> Result<Option<Profile>, Failure> {
         Ok(None)

@@ -49,7 +49,12 @@ pub(super) fn create(base: &CaseDraft, given: &PartialSpec) -> Result<Box<dyn St
 }
 
 impl Strategy for Swarm {
-    fn calibrate(&self, _: &Measure<'_>, _: &dyn Fn(&Profile)) -> Result<Option<Profile>, Failure> {
+    fn calibrate(
+        &self,
+        _: &Measure<'_>,
+        _: &super::CountRun<'_>,
+        _: &dyn Fn(&Profile),
+    ) -> Result<Option<Profile>, Failure> {
         let Some(values) = &self.given.faults else { return Ok(None) };
         // Nothing is measured, but each fault that was asked for has to take effect in some case.
         let mut profile = Profile::default();

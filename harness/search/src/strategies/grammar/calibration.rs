@@ -5,7 +5,7 @@ use super::rows::Form;
 use crate::analysis::observation::Observation;
 use crate::analysis::symptom::Symptom;
 use crate::space::profile::{FAILOVER_MS_MAX, Profile};
-use crate::strategies::{Calibration, Measure};
+use crate::strategies::{Calibration, CountRun, Measure};
 use checkers::signature::Anomaly;
 use checkers_core::value_path::WeakMoment;
 use harness_case::{CaseDraft, TestCase};
@@ -36,6 +36,7 @@ impl Grammar {
     pub(super) fn measure_profile(
         &self,
         measure: &Measure<'_>,
+        count_run: &CountRun<'_>,
         on_estimate: &dyn Fn(&Profile),
     ) -> Result<Option<Profile>, Failure> {
         let run = |steps: &[StepKind]| {
@@ -80,7 +81,8 @@ impl Grammar {
                 let (profile, case) = (&profile, &calm.case);
                 let failover = scope.spawn(|| try_run(failover_steps(profile, &self.roster)));
                 let value_limit = scope.spawn(move || {
-                    needs_value_size.then(|| self.try_large_values(case, profile, measure))?
+                    needs_value_size
+                        .then(|| self.try_large_values(case, profile, measure, count_run))?
                 });
                 let weak_moments = scope.spawn(move || {
                     needs_weak_moments.then(|| self.find_weak_moments(profile, measure))?
@@ -173,26 +175,27 @@ impl Grammar {
         case: &TestCase,
         profile: &Profile,
         measure: &Measure<'_>,
+        count_run: &CountRun<'_>,
     ) -> Option<ValueLimit> {
         (case.supports_value_size() && case.spec.value_size.is_none()).then_some(())?;
-        let run = |bytes, calibration| {
+        let run = |bytes| {
             let mut draft = self.calibration_draft(&[Wait { ms: profile.warm_up_ms }]);
             draft.spec.value_size = Some((bytes, bytes));
-            measure(&self.admission.admit(draft).ok()?, calibration).ok()?
+            measure(&self.admission.admit(draft).ok()?, Calibration::Tentative).ok()?
         };
         let is_valid = |it: &Observation| it.tried.outcome == CaseOutcome::Valid;
-        let large = run(LARGE_VALUE_BYTES, Calibration::Tentative);
+        let large = run(LARGE_VALUE_BYTES);
         if large.as_ref().is_some_and(is_valid) {
             return Some(ValueLimit { accepted: Some(LARGE_VALUE_BYTES), refused: None });
         }
-        if !run(SMALL_VALUE_BYTES, Calibration::Tentative).as_ref().is_some_and(is_valid) {
+        if !run(SMALL_VALUE_BYTES).as_ref().is_some_and(is_valid) {
             return Some(ValueLimit { accepted: None, refused: Some(SMALL_VALUE_BYTES) });
         }
         // It stores padded values, and may refuse a large one, even with an exception in its log.
         let is_harm =
             |it: &Symptom| it.anomaly() != Anomaly::Crash || it.signature().exit.is_some();
-        if large.is_some_and(|it| it.symptoms().iter().any(is_harm)) {
-            run(LARGE_VALUE_BYTES, Calibration::Counted);
+        if let Some(failed) = large.filter(|it| it.symptoms().iter().any(is_harm)) {
+            count_run(failed);
         }
         Some(ValueLimit { accepted: Some(SMALL_VALUE_BYTES), refused: Some(LARGE_VALUE_BYTES) })
     }

@@ -31,7 +31,7 @@ pub(crate) use recording::CrashKnowledge;
 pub(crate) use rows::DISCOVERY;
 pub(crate) use work_list::{Progress, WorkList};
 
-use super::{Knowledge, Measure, Proposal, Strategy};
+use super::{CountRun, Knowledge, Measure, Proposal, Strategy};
 use crate::analysis::observation::Observation;
 use crate::analysis::symptom::Cause;
 use crate::space::admission::Admission;
@@ -415,9 +415,10 @@ impl Strategy for Grammar {
     fn calibrate(
         &self,
         measure: &Measure<'_>,
+        count_run: &CountRun<'_>,
         on_estimate: &dyn Fn(&Profile),
     ) -> Result<Option<Profile>, Failure> {
-        self.measure_profile(measure, on_estimate)
+        self.measure_profile(measure, count_run, on_estimate)
     }
 
     fn propose(
