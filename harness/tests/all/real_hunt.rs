@@ -192,6 +192,21 @@ fn a_large_value_may_be_refused_but_must_not_be_damaged_or_end_the_node() {
 }
 
 #[test]
+fn the_lines_that_a_node_logs_before_its_exit_are_no_fault_points() {
+    for (then, is_event) in [("values[op['key']] = value", true), ("sys.exit(3)", false)] {
+        let limit = format!("print('a large value', file=sys.stderr, flush=True); {then}");
+        let Some(directory) = store_with_limit(&limit, "") else { return };
+        let hunt = "hunt --cases 1 --run-time 1s --value-size 5000 --faults kill --store store \
+                    --stop-on violation --check converge-within=1s";
+        let (_, text) = tribunal(directory.path(), &words(hunt));
+        let mut hunts = fs::read_dir(directory.path().join("store/hunts")).unwrap();
+        let journal = journal(&hunts.next().unwrap().unwrap().path());
+        let events = journal["coverage"]["events"].as_object().unwrap();
+        assert_eq!(events.contains_key("after log \"a large value\""), is_event, "{text}");
+    }
+}
+
+#[test]
 fn a_fault_whose_command_always_fails_is_named_with_its_error() {
     let fault = "[faults.compact]\nrun = \"sh -c 'echo no such tool >&2; exit 3'\"\n";
     let Some(directory) = store_with_limit("answer['type'] = 'fail'", fault) else { return };

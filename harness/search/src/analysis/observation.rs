@@ -28,6 +28,7 @@ use reports::Warnings;
 use std::cell::OnceCell;
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
+use targets_core::events::Event;
 use targets_core::links::NodeId;
 
 /// What a run has shown. Its directory is removed with it, unless it is kept.
@@ -164,6 +165,10 @@ impl Observation {
         events.events.retain(|count| {
             count.nodes.is_empty() || count.nodes.iter().any(|it| !spared.contains(it))
         });
+        // A stack dump has hundreds of lines, and a fault at them tests nothing.
+        if !history.model().exits.is_empty() {
+            events.events.retain(|count| !matches!(count.event, Event::Log { .. }));
+        }
         let crash_states = CrashStatesFile::read(&run).unwrap_or_default();
         let mut observed = Self::new(case, Some(run), history, judgements);
         (observed.steps, observed.events) = (steps, events);
