@@ -217,6 +217,20 @@ fn the_opening_does_not_wait_for_the_slow_runs_of_the_calibration() {
     assert_eq!((journal.calibration_cases, journal.tally.cases), (3, 13));
 }
 
+fn journal_with_accepted_loss(fault: &str, effect: Effect) -> Journal {
+    let accepted = Finding {
+        symptom: LOSS.violations[0].symptom.clone(),
+        caused_by: Some(Causes::from_iter([effect])),
+        causes: vec![Cause::new(fault, false)],
+        is_minimized: true,
+        rate: Rate { failed: 10, runs: 10 },
+        ..Finding::default()
+    };
+    let mut journal = new_journal();
+    journal.set_known(&[KnownFinding::of(&accepted, "raft")]);
+    journal
+}
+
 #[test]
 fn a_case_counts_with_an_accepted_finding_only_if_it_passes_without_that_action() {
     let has_class = |observed: &Observation, class: &str| {
@@ -239,16 +253,8 @@ fn a_case_counts_with_an_accepted_finding_only_if_it_passes_without_that_action(
             failing.violations[0].caused_by = effects.collect();
             failing
         };
-        let accepted = Finding {
-            symptom: LOSS.violations[0].symptom.clone(),
-            caused_by: Some(Causes::from_iter([Effect::ClockSkew])),
-            causes: vec![Cause::new("clock", false)],
-            is_minimized: true,
-            rate: Rate { failed: 10, runs: 10 },
-            ..Finding::default()
-        };
-        let (directory, mut journal) = (tempfile::tempdir().unwrap(), new_journal());
-        journal.set_known(&[KnownFinding::of(&accepted, "raft")]);
+        let directory = tempfile::tempdir().unwrap();
+        let journal = journal_with_accepted_loss("clock", Effect::ClockSkew);
         let journal = hunt((journal, directory.path()), 1, 200, &execute);
         assert!(!journal.findings.is_empty());
         assert_eq!(journal.ending(), ending, "{}", journal.results(directory.path()));
@@ -277,16 +283,8 @@ fn an_accepted_power_failure_does_not_explain_a_loss_that_a_kill_causes_too() {
             failing.violations[0].caused_by = Causes::from_iter([effect]);
             failing
         };
-        let accepted = Finding {
-            symptom: LOSS.violations[0].symptom.clone(),
-            caused_by: Some(Causes::from_iter([Effect::UnsyncedLoss])),
-            causes: vec![Cause::new("power", false)],
-            is_minimized: true,
-            rate: Rate { failed: 10, runs: 10 },
-            ..Finding::default()
-        };
-        let (directory, mut journal) = (tempfile::tempdir().unwrap(), new_journal());
-        journal.set_known(&[KnownFinding::of(&accepted, "raft")]);
+        let directory = tempfile::tempdir().unwrap();
+        let journal = journal_with_accepted_loss("power", Effect::UnsyncedLoss);
         let journal = hunt((journal, directory.path()), 1, 5, &execute);
         assert!(!journal.findings.is_empty());
         assert_eq!(journal.ending(), ending, "{}", journal.results(directory.path()));
