@@ -2,7 +2,7 @@
 //!
 //! ```text
 //!             free                extra
-//!   G0        ww                  -
+//!   G0        ww                  at least one ww
 //!   G1c       ww wr               at least one wr
 //!   G-single  ww wr               exactly one rw
 //!   G-non-
@@ -156,7 +156,7 @@ impl Spec {
         after.order |= self.order == Some(dep);
         after.predicate |= dep == Dep::Rwp;
         match self.base {
-            Base::G0 => {}
+            Base::G0 => after.has_write |= WRITES.contains(&dep),
             Base::G1c => after.read |= READS.contains(&dep),
             Base::Single if rw && state.count == 1 => return None,
             Base::Nonadjacent if rw && state.last => return None,
@@ -180,7 +180,7 @@ impl Spec {
     /// Whether the cycle may close here.
     fn accepts(&self, state: State) -> bool {
         let shape = match self.base {
-            Base::G0 => true,
+            Base::G0 => state.has_write,
             Base::G1c => state.read,
             Base::Single => state.count == 1,
             Base::Nonadjacent => state.count == 2 && !(state.first && state.last),
@@ -201,6 +201,7 @@ struct State {
     last: bool,
     /// Whether two were side by side.
     beside: bool,
+    has_write: bool,
     read: bool,
     predicate: bool,
     order: bool,

@@ -260,6 +260,14 @@ fn a_cycle_through_the_third_origin_of_an_auxiliary_vertex_is_found() {
     check(&Small { txns: 4, direct: direct.to_vec(), auxiliary }, &APPEND, 0).unwrap();
 }
 
+#[test]
+fn a_cycle_of_order_edges_alone_does_not_hide_the_smallest_write_cycle() {
+    let direct =
+        vec![(3, 4, Dep::Ww), (4, 1, Dep::Process), (5, 3, Dep::Process), (3, 1, Dep::Wwp)];
+    let auxiliary = vec![(vec![3, 1], Dep::Realtime, vec![5])];
+    check(&Small { txns: 6, direct, auxiliary }, &APPEND, 0).unwrap();
+}
+
 fn found_in(edges: Edges) -> Vec<(&'static str, Vec<u32>)> {
     let found = search(&edges.into_graph(), &asked(&APPEND, false), &Budget::default());
     let cycles = found.expect("nobody stops it").cycles;
