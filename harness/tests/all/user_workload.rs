@@ -49,3 +49,22 @@ fn a_checker_without_a_verdict_and_a_service_that_refuses_everything_never_pass(
         assert!(text.contains("UNKNOWN: the checker"), "{text}");
     }
 }
+
+#[test]
+fn a_socket_file_outside_the_data_directory_is_named() {
+    if !require_python_servers() {
+        return;
+    }
+    for (path, is_shared) in [("'own.sock'", true), ("sys.argv[2] + '/own.sock'", false)] {
+        let seats = Descriptions::of("seats");
+        let connect = format!(
+            "import socket, sys\nlistener, client = [socket.socket(socket.AF_UNIX) for _ in 'ab']\n\
+             listener.bind({path})\nlistener.listen()\nclient.connect({path})\n\
+             accepted = listener.accept()\nimport json"
+        );
+        let directory = format!("'{}/own", seats.0.path().display());
+        seats.edit("server.py", "import json", &connect.replace("'own", &directory));
+        let text = seats.expect(0, "correct.toml", "--faults none --time 1s --settle 100ms");
+        assert_eq!(text.contains("own.sock, which all runs"), is_shared, "{text}");
+    }
+}

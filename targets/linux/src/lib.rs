@@ -39,3 +39,4 @@ pub mod sys;
 
 pub use clock::{may_have_missed_syncs, report_syncs};
 pub use process_events::receives_process_events;
+pub use process_sockets::connected_socket_files;

@@ -1,14 +1,19 @@
 //! The sockets of a process, from `/proc`. They tell a server from a helper beside it.
 
 use crate::process_stat::ProcessStat;
+use crate::relatives::is_ours;
 use std::collections::BTreeSet;
 use std::fs;
+use std::path::PathBuf;
 
 /// The state of a listening socket in `/proc/net/tcp`.
 const LISTENING: &str = "0A";
 
 /// Its flags in `/proc/net/unix`.
 const UNIX_LISTENING: &str = "00010000";
+
+/// The state of a connected socket there.
+const UNIX_CONNECTED: &str = "03";
 
 /// The inodes of some of the sockets that a process holds.
 #[derive(Debug)]
@@ -52,6 +57,28 @@ impl Sockets {
         let table = table.unwrap_or_default();
         table.lines().filter_map(parse_unix_listener).any(|inode| self.inodes.contains(&inode))
     }
+}
+
+/// The socket files through which the nodes of this run have open connections. Unlike a port, such
+/// a file is shared with every other run on the machine.
+pub fn connected_socket_files() -> BTreeSet<PathBuf> {
+    let network_of = |process: &str| fs::read_link(format!("/proc/{process}/ns/net")).ok();
+    let (mut networks, mut files) = (BTreeSet::from([network_of("self")]), BTreeSet::new());
+    let entries = fs::read_dir("/proc").into_iter().flatten().flatten();
+    for process in entries.filter_map(|it| it.file_name().to_str()?.parse::<i32>().ok()) {
+        if is_ours("/proc".as_ref(), process) && networks.insert(network_of(&process.to_string())) {
+            let table = fs::read_to_string(format!("/proc/{process}/net/unix")).unwrap_or_default();
+            files.extend(table.lines().filter_map(parse_connected_file));
+        }
+    }
+    files
+}
+
+/// A socket that a server has accepted bears the path of its listener.
+fn parse_connected_file(line: &str) -> Option<PathBuf> {
+    let (fields, path) = line.split_once(" /")?;
+    let state = fields.split_ascii_whitespace().nth(5)?;
+    (state == UNIX_CONNECTED).then(|| format!("/{path}").into())
 }
 
 fn socket_inodes(process: i32) -> BTreeSet<u64> {

@@ -35,6 +35,9 @@ pub struct EventsFile {
     pub is_existing_service: bool,
     /// Whether two runs at once would get in each other's way.
     pub is_exclusive: bool,
+    /// A socket outside the run's directory that its nodes use, and another run would take over.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub shared_socket: Option<String>,
 }
 
 impl EventsFile {
@@ -63,6 +66,7 @@ impl EventsFile {
             unsupported_faults: faults.filter_map(|(name, why)| Some((name, why?))).collect(),
             setup_warnings: setup.warnings.clone(),
             is_existing_service: outlives_run,
+            shared_socket: None,
             // Nodes without links of their own share the ports of their machine.
             is_exclusive: deployment.is_some_and(|it| it.shares_storage())
                 || site.guard.is_some()
@@ -80,4 +84,11 @@ impl EventsFile {
 pub fn read(run: &RunDir) -> EventsFile {
     let stored = std::fs::read(run.file(FILE)).ok();
     stored.and_then(|bytes| serde_json::from_slice(&bytes).ok()).unwrap_or_default()
+}
+
+pub fn describe_shared_socket(path: &str) -> String {
+    format!(
+        "the nodes use the socket {path}, which all runs on this machine share: a hunt runs one \
+         case at a time, and no other run of this system may overlap it; move the socket to {{data}}"
+    )
 }

@@ -100,7 +100,7 @@ pub(super) fn take_place(
     // The traffic of an existing service passes through the switch only during a fault.
     roster.counts_calls &= !deployment.outlives_run();
     guard.iter().for_each(|guard| guard.limit(&mut roster));
-    let scenarios = if case.awaits_test_body() { Vec::new() } else { scenarios };
+    let scenarios = if case.awaits_test_body() { Vec::new() } else { case.initial_scenarios()? };
     engine.follow(scenarios, roster, steps.as_ref().map(ClusterSteps::command_runner));
     engine.hear(news);
     if case.is_exec() {
@@ -181,10 +181,16 @@ pub(super) fn take_place(
     });
     let stopping = Activity::begin(case.spec.progress, "collecting logs and cleaning up");
     drop(health);
+    let shared_socket = shared_socket(case, run);
     let children = children.map(|watch| watch.take_exits()).unwrap_or_default();
     let mut environment: Option<Box<dyn Environment>> = nemesis.join();
     let mut warnings = reports::Warnings::default();
     let mut seen = super::events::EventsFile::new(of_setup, site, events.as_deref());
+    warnings.note(
+        Reason::EnvironmentLimit,
+        shared_socket.as_deref().map(super::events::describe_shared_socket),
+    );
+    seen.shared_socket = shared_socket;
     if let Some(why) = why_not_traced {
         seen.supported_faults.retain(|name| name != SLOW_CODE.name);
         seen.unsupported_faults.insert(SLOW_CODE.name.to_owned(), why.to_string());
@@ -229,7 +235,8 @@ pub(super) fn take_place(
     seen.satisfied_assertions
         .extend(assertions.iter().flat_map(targets::external::assertions::Assertions::satisfied));
     // A run that watches no events has the file only if its repetitions must take turns.
-    let written = if events.is_some() || seen.is_exclusive { seen.write(run) } else { Ok(()) };
+    let takes_turns = seen.is_exclusive || seen.shared_socket.is_some();
+    let written = if events.is_some() || takes_turns { seen.write(run) } else { Ok(()) };
     warnings.warn(Reason::NotSaved, written.err().map(|failure| failure.to_string()));
     let mut recorded = recorded?;
     super::assertions::record(assertions, run, &mut recorded);
@@ -294,4 +301,15 @@ fn adaptation(case: &TestCase, site: &Site, has_disks: bool) -> Adaptation {
     adaptation.syncs_at_start =
         case.has_durable_setup() && has_disks && (args.opening || !case.is_service());
     adaptation
+}
+
+/// To be called while the nodes still run.
+fn shared_socket(case: &TestCase, run: &RunDir) -> Option<String> {
+    let is_local = case.environment.backend.uses_local_programs();
+    (is_local && case.target.system.is_a_program()).then_some(())?;
+    let own = run.path().canonicalize().ok()?;
+    let is_outside =
+        |file: &std::path::PathBuf| file.canonicalize().is_ok_and(|it| !it.starts_with(&own));
+    let file = targets_linux::connected_socket_files().into_iter().find(is_outside)?;
+    Some(harness_config::terminal::screen::harmless(&file.display().to_string()))
 }

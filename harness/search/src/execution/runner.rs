@@ -274,6 +274,9 @@ impl<'a> Runner<'a> {
                 let mut observed =
                     execution.run.clone().and_then(|run| Observation::read(run).ok());
                 observed.iter_mut().for_each(|it| it.cost_us = cost_us);
+                if observed.as_ref().is_some_and(|it| it.events.shared_socket.is_some()) {
+                    self.capacity.admit_only_one();
+                }
                 if let Some(run) = execution.run.filter(|run| events::read(run).is_exclusive)
                     && self.protect_service(&run, execution.ending)
                 {
