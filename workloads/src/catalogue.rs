@@ -10,7 +10,7 @@ use checkers_core::ranges;
 use targets_systems::catalogue::{Interface, Target};
 
 /// All workloads, in the order in which they are listed.
-pub const WORKLOADS: &[Workload] = bundled::ALL;
+pub const WORKLOADS: &[Workload] = &bundled::ALL;
 
 /// The bundled workloads, and those that this program has added.
 pub fn all() -> impl Iterator<Item = &'static Workload> + Clone {

@@ -18,7 +18,7 @@ macro_rules! workloads {
         $(pub mod $name;)*
 
         /// The bundled workloads. Of those that need the same interface, the first one shows most.
-        pub(crate) static ALL: &[Workload] = &[$($name::WORKLOAD),*];
+        pub(crate) static ALL: [Workload; [$(stringify!($name)),*].len()] = [$($name::WORKLOAD),*];
     };
 }
 
