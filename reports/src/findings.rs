@@ -1,6 +1,7 @@
 //! The violations of a run in the order of its checks, each with its evidence and its scene.
 
 use crate::anomalies::AnomaliesView;
+use crate::answers::Answers;
 use crate::cluster::Cluster;
 use crate::focus::{Focus, is_note};
 use crate::happenings::Happenings;
@@ -25,6 +26,7 @@ pub(crate) enum Drawing {
     Order(Counterexample),
     Silence(SilenceView),
     Anomalies(AnomaliesView),
+    Answers(Answers),
     /// A crash has no operations to draw.
     Nothing,
 }
@@ -100,6 +102,11 @@ impl Findings {
             },
             drawing: match evidence {
                 _ if *checker == checkers_core::service::effects::CHECKER => Drawing::Nothing,
+                _ if *checker == checkers_core::views::CHECKER
+                    && let Some(answers) = Answers::of(operations.history) =>
+                {
+                    Drawing::Answers(answers)
+                }
                 Evidence::Order(order) if order.ops.iter().all(is_note) => Drawing::Nothing,
                 Evidence::Order(order) => Drawing::Order(Counterexample::of(order)),
                 Evidence::Silence(silence) => Drawing::Silence(SilenceView::of(silence)),
@@ -119,7 +126,7 @@ impl Findings {
             Drawing::Order(it) => Some((it.start_ns, it.end_ns)),
             Drawing::Silence(it) => Some((it.start_ns, it.end_ns)),
             Drawing::Anomalies(it) => Some((it.start_ns, it.end_ns)),
-            Drawing::Nothing => None,
+            Drawing::Answers(_) | Drawing::Nothing => None,
         });
         windows.collect()
     }

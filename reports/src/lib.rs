@@ -38,6 +38,7 @@
 //! and stays below [`Limits::bytes_max`]. Rendering never changes a verdict.
 
 mod anomalies;
+mod answers;
 mod chart;
 mod cluster;
 mod compare;

@@ -26,6 +26,7 @@
 //!   workload    what a workload is, and what a run asks of it
 //!   question    what its history is asked, and who answers
 //!   eventual    what is asked of who only promises to agree in the end
+//!   call_list   calls that take the place of a generator
 //!   bundled     the workloads, a folder each
 //!   catalogue   which of them there are
 //! ```
@@ -33,6 +34,8 @@
 #[doc(hidden)]
 pub mod added;
 pub mod bundled;
+#[doc(hidden)]
+pub mod call_list;
 pub mod catalogue;
 pub mod choice;
 mod distribution;

@@ -13,6 +13,8 @@ pub enum Anomaly {
     Unreadable,
     Duplicated,
     FailedWriteApplied,
+    /// An answer has changed across something that should change nothing.
+    Changed,
     Diverged,
     Crash,
     Invariant,
@@ -87,6 +89,11 @@ macro_rules! with_run_checks {
                 "the operations of `[workload]` are linearizable with respect to its `model`")
                 .fails_as(Anomaly::Inconsistent, "the history violates its model")
                 .needs(&["model-program"]),
+            data::views => CheckRow::new("views",
+                "the read-only operations of `[workload]` have the same answers on all replicas, \
+and across neutral operations, restarts and upgrades")
+                .fails_as(Anomaly::Diverged, "a read had different answers for the same data")
+                .needs(&["views"]),
             availability::liveness => CheckRow::new("liveness",
                 "a healed cluster elects a leader and responds within a virtual-time bound (only \
 in simulation, where a slow machine cannot be the cause)")

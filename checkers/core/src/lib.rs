@@ -23,6 +23,7 @@ pub mod timeline;
 pub mod vacuity;
 pub mod value_path;
 pub mod verdict;
+pub mod views;
 pub mod watch;
 pub mod words;
 

@@ -116,6 +116,8 @@ reasons! {
     ConditionIgnored = "condition-ignored": "The server ignores the condition of a write."
     ExplorationGap = "exploration-gap": "An exploration lacks what one of its checks needs."
     NotSaved = "not-saved": "A file of a run or a hunt could not be written."
+    NeverQuiet = "never-quiet": "The answers of a system kept changing after the writes had stopped."
+    NothingCompared = "nothing-compared": "The views of a run were too large, or had nothing to compare."
 }
 
 impl Reason {
@@ -167,6 +169,13 @@ impl Reason {
             Self::TestPanicked => "Correct the test. A check reports a bug as a `Violation`.",
             Self::ModelFailed => {
                 "Correct the model. `tribunal check --model` tries it on a stored run."
+            }
+            Self::NeverQuiet => {
+                "If the system was still working, increase `--settle`. If the answer varies by \
+                 design, add its field to `ignore`, or remove the operation."
+            }
+            Self::NothingCompared => {
+                "Follow the message. `tribunal try` shows a call of each operation with its answer."
             }
             Self::NoRetries => "Add `lost-replies` to `--faults`, or increase `--time`.",
             Self::WatchStalled => {

@@ -9,7 +9,7 @@ use checkers_core::service::{Record, effects, verify};
 use checkers_core::verdict::{
     AnomalyEvidence, Evidence, EvidenceOp, Judgement, OrderEvidence, Verdict,
 };
-use checkers_core::{assertions, ranges, watch};
+use checkers_core::{assertions, ranges, views, watch};
 
 /// Classes of isolation anomalies, the worst first. Others, such as a wrong read of a transaction's
 /// own write, are worse still.
@@ -73,6 +73,9 @@ pub fn violations(
     let (check, anomaly) = (judgement.checker.as_str(), Anomaly::of_check(&judgement.checker));
     let whole = || OrderEvidence::of(None, evidence.ops().to_vec(), evidence.sentence().to_owned());
     let with_whole = |signature| Violation::new(check, signature, whole());
+    if check == views::CHECKER {
+        return vec![with_whole(signature_of_views(history))];
+    }
     let is_of_registers = model == Some(DataModel::Register) && anomaly == Anomaly::Inconsistent;
     let named = match (check, &**evidence) {
         (_, Evidence::Anomalies(found)) => isolation_anomalies(found),
@@ -112,6 +115,16 @@ pub fn violations(
         );
     }
     all
+}
+
+fn signature_of_views(history: &History) -> Signature {
+    match views::Summary::of(history).and_then(views::Summary::into_difference) {
+        Some(it) if it.transition.is_some() => {
+            Signature::new(Anomaly::Changed, it.kind().as_deref())
+        }
+        Some(it) => Signature::new(Anomaly::Diverged, it.kind().as_deref()),
+        None => Signature::new(Anomaly::Outage, None),
+    }
 }
 
 /// Checks have their own names for damaged data, which is the same under every workload.

@@ -88,6 +88,7 @@ impl Signature {
             Anomaly::Unreadable => "Unreadable value",
             Anomaly::Duplicated => "Write applied twice",
             Anomaly::FailedWriteApplied => "Rejected write applied",
+            Anomaly::Changed => "Answer changes",
             Anomaly::Diverged => "Replicas diverge",
             Anomaly::Crash if self.stays_down => "Node cannot start again",
             Anomaly::Crash if self.exit.is_none() => "Node logs a failure",

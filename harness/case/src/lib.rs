@@ -24,12 +24,15 @@ mod scenarios;
 mod service;
 mod stored;
 pub mod suite;
+mod user_calls;
+pub mod yaml;
 
 // `Part` is the former name of `RunPart`.
 pub use draft::CaseDraft;
 pub use harness_store::scripted::{RunPart, RunPart as Part, ScriptedOp};
 pub use merge::{settings_of, take_defaults_of_program};
 pub use resolve::{bug, last_value, random_seed, stands_for, workload};
+pub use user_calls::TRANSITIONS;
 
 use crate::backends::{Launch, Preparation, Selection, Site, registry};
 use harness_config::CaseSpec;

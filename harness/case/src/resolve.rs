@@ -15,7 +15,7 @@ use nemesis::plan::{PlanOptions, PlannedFault, plan_among};
 use nemesis::registry;
 use nemesis::scenario::is_scheduled_as_scenario;
 use std::time::Duration;
-use targets::external::user_workload::OPERATIONS_OPTION;
+use targets::external::user_workload::{OPERATIONS_OPTION, POOLS_OPTION};
 use targets_core::environment::Capabilities;
 use targets_core::seed::Seed;
 use targets_core::system::{Setup, SetupError};
@@ -69,11 +69,14 @@ impl TestCase {
         let bug = spec.bug.as_deref().map(|name| bug(target, name)).transpose()?;
         spec.take_flags_from_options(|name| workload.has(name))?;
         let (options, mut workload_options) = options(target, workload, &spec)?;
-        if let Some(own) = system.configuration.and_then(|it| it.description.workload.as_ref())
-            && !is_exec
-            && last_value(&workload_options, OPERATIONS_OPTION).is_none()
+        if let Some(file) = system.configuration.map(|it| &it.description).filter(|_| !is_exec)
+            && let Some(own) = file.expanded_workload()
         {
-            workload_options.push((OPERATIONS_OPTION, own.option()));
+            let pools = serde_json::json!(own.pools).to_string();
+            let pools = file.has_operation_templates().then_some((POOLS_OPTION, pools));
+            // The options that were given come later, and so take precedence.
+            workload_options
+                .splice(0..0, pools.into_iter().chain([(OPERATIONS_OPTION, own.option())]));
         }
         let config = config(target, *interface, spec.nodes, bug, &options)?;
         let claim = match &spec.claim {
@@ -130,6 +133,7 @@ impl TestCase {
         };
         // Whatever these refuse must be refused before anything is started.
         case.parse_checks().map_err(|error| Failure::Usage(error.to_string()))?;
+        case.check_user_calls()?;
         case.check_scenarios(&offered(supported, target), &selection)?;
         case.check_disk_settings(supported)?;
         case.choice()?;
@@ -151,7 +155,9 @@ impl TestCase {
     pub fn may_omit_functions(&self) -> bool {
         let is_only_modelled = self.modelled_workload().is_some_and(|it| it.checker.is_missing());
         self.workload.has(WorkloadOption::WITHOUT.name)
-            && (is_only_modelled || !self.workload.properties().has_user_operations)
+            && (is_only_modelled
+                || self.compares_views()
+                || !self.workload.properties().has_user_operations)
     }
 
     /// What the workload is asked for.

@@ -25,6 +25,7 @@ impl TestCase {
         for branch in &self.spec.branch {
             scenarios.extend(self.steps_of(branch)?);
         }
+        scenarios.extend(self.steps_between_views()?);
         Ok(scenarios)
     }
 

@@ -90,6 +90,7 @@ mod slow {
     mod value_paths;
     mod value_size;
     mod verify;
+    mod views;
     mod watch;
     pub(crate) mod whole_disk_sync;
 }

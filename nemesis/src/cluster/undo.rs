@@ -43,6 +43,10 @@ impl Cluster<'_> {
         self.healing = Some(Healing::Asked);
     }
 
+    pub(crate) fn forget_heal(&mut self) {
+        self.healing = None;
+    }
+
     pub(crate) fn is_healed(&self) -> bool {
         matches!(self.healing, Some(Healing::Over))
     }

@@ -88,6 +88,13 @@ impl<E: Environment> Engine<E> {
         self.requests.is_open = true;
     }
 
+    /// Enables [`Engine::request`] again after a heal, until the next one.
+    #[doc(hidden)]
+    pub fn resume_requests(&mut self) {
+        self.cluster_mut().forget_heal();
+        self.accept_requests();
+    }
+
     /// Follows these steps. [`Engine::take_finished_requests`] gives the result under this number.
     pub fn request(&mut self, number: u64, steps: Scenario) {
         let progress = Progress::new(steps, u64::MAX);

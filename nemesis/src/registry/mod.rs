@@ -26,7 +26,9 @@ pub use connections::{name_of_connection_fault, service_faults};
 pub use custom::{CustomFault, FaultContext, FaultResult};
 pub(crate) use removal::{ADD_MEMBER, DECOMMISSION};
 pub use selection::{DEFAULT, FaultSelection, SelectionError, expand_default};
-pub(crate) use shutdown::{RESTART, STOP, UPGRADE};
+pub(crate) use shutdown::STOP;
+#[doc(hidden)]
+pub use shutdown::{RESTART, UPGRADE};
 pub(crate) use threads::slow_function;
 #[doc(hidden)]
 pub use threads::{CALL_DELAY_MS_MAX, SLOW_CODE, draw_call_delay_ms};

@@ -30,13 +30,15 @@ pub(crate) const STOP: FaultType = FaultType {
     ..shutdown("stop", Feature::GracefulStop, "Shuts a node down gracefully and restarts it later.")
 };
 
-pub(crate) const RESTART: FaultType = shutdown(
+#[doc(hidden)]
+pub const RESTART: FaultType = shutdown(
     "restart",
     Feature::GracefulStop,
     "Shuts a node down gracefully and restarts it at once.",
 );
 
-pub(crate) const UPGRADE: FaultType = shutdown(
+#[doc(hidden)]
+pub const UPGRADE: FaultType = shutdown(
     "upgrade",
     Feature::Upgrade,
     "Restarts the nodes one at a time with another version or setting.",

@@ -284,6 +284,26 @@ pub(super) fn success(interface: Interface, op: &Op, given: Option<&Value>, body
     }
 }
 
+/// The command or the statement that an operation of `[workload]` stands for.
+pub(super) fn user_text(interface: Interface, op: &Op) -> Option<&str> {
+    let Datum::Json(argument) = &op.value else { return None };
+    argument.as_str().filter(|_| interface == Interface::Commands)
+}
+
+/// Unlike a lossy conversion, it keeps different binary values apart.
+pub(super) fn text_of_bytes(bytes: &[u8]) -> String {
+    str::from_utf8(bytes).map_or_else(|_| bytes.escape_ascii().to_string(), str::to_owned)
+}
+
+/// The outcome of an operation of `[workload]` with this result.
+pub(super) fn user_result(op: &Op, result: &Value) -> Outcome {
+    match result {
+        // It differs from an absent value, unlike an empty body.
+        Value::String(text) if text.is_empty() => Outcome::Ok(Datum::from_json(result.clone())),
+        _ => success(Interface::Commands, op, Some(result), ""),
+    }
+}
+
 /// The outcome of a successful response that has no readable result. It fails the integrity check,
 /// and tells the other checkers no more than a timeout does.
 pub fn unreadable(interface: Interface, op: &Op, body: &str) -> Outcome {

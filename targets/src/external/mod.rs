@@ -6,6 +6,7 @@
 //!   roles         the kinds of nodes                 steps         set-up, leader probe, faults
 //!   operator      runs those steps                   leader        follows who leads
 //!   saving        what they save
+//!   argument_template  the placeholders that pools fill
 //!   supervisor    several processes on one node      user_workload operations of the user's own
 //!   launch        a node's command                   start         when a node is ready
 //!   template      places that are filled in          seat          what they stand for at a node
@@ -25,6 +26,8 @@
 //! theirs do, and the same faults, workloads and checkers meet it.
 
 mod api;
+#[doc(hidden)]
+pub mod argument_template;
 pub mod assertions;
 mod conditions;
 mod effects;
@@ -491,6 +494,7 @@ impl System for ExternalSystem {
         connection.tap = tap;
         connection.count = count;
         connection.value_size = self.0.value_size;
+        connection.compares_views = description.compares_views();
         connection.sql = Some(&self.0.sql);
         connection.connect_commands = Some(test_commands::connect);
         let clients = description.driver().and_then(|driver| driver.connect(&connection));

@@ -1,16 +1,28 @@
 //! `[workload]`: operations of a user's own domain, and the program that checks their history.
 
+use super::argument_template::{self, Pools};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use std::collections::BTreeMap;
 use targets_clients::description::{Command, Meanings, Request};
-use targets_clients::drivers::{ClientDriver, ConfigError, Operation};
+use targets_clients::drivers::{ClientConfig, ClientDriver, ConfigError, Operation};
 
 /// The function that the workload of such operations needs of a system.
 pub const ANY_OPERATION: &str = "(those of [workload])";
 
 /// The option of that workload which holds the operations, as JSON.
 pub const OPERATIONS_OPTION: &str = "operations";
+
+/// The option that holds its pools, as JSON.
+#[doc(hidden)]
+pub const POOLS_OPTION: &str = "pools";
+
+/// The clients that send the text of `send` as it is.
+pub(super) const TEXT_CLIENTS: [&str; 3] = ["redis", "postgres", "mysql"];
+
+/// The statuses with which a server rejects a request (RFC 9110, section 15.5). A timeout (408) and
+/// a rejected login (401, 403) are left to the client.
+const REJECTIONS: [u16; 11] = [400, 404, 405, 406, 409, 410, 412, 413, 415, 422, 429];
 
 /// What clients do, and who checks it.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -26,6 +38,14 @@ pub struct UserWorkload {
     /// A JSON pointer to the revision in a result. That order is tried first.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub order: Option<String>,
+    /// The values that `{NAME}` stands for in a request or an argument.
+    #[doc(hidden)]
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub pools: Pools,
+    /// The fields that are left out of the answers of all operations.
+    #[doc(hidden)]
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub ignore: Vec<String>,
     /// By name.
     pub operations: BTreeMap<String, UserOperation>,
 }
@@ -44,6 +64,18 @@ pub struct UserOperation {
     /// Whether it changes nothing.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub read_only: bool,
+    /// Whether it does work, such as a compaction, that must not change any answer.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub neutral: bool,
+    /// Whether the order of the lists in its answer is unspecified.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub unordered: bool,
+    /// The fields that are left out of its answer, as names or JSON pointers.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub ignore: Vec<String>,
+    /// Whether it may be sent to a cluster that others use.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub safe: bool,
     /// Whether it is also done after the faults are healed.
     #[serde(rename = "final", skip_serializing_if = "std::ops::Not::not")]
     pub is_final: bool,
@@ -54,9 +86,9 @@ pub struct UserOperation {
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub saves: BTreeMap<String, String>,
     #[serde(skip_serializing_if = "Option::is_none")]
-    send: Option<String>,
+    pub(super) send: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
-    body: Option<String>,
+    pub(super) body: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
     ok: Option<Meanings>,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -72,6 +104,78 @@ impl UserOperation {
         Some(Operation::with_headers(self.request()?, self.headers.clone()))
     }
 
+    /// Whether it is neither read-only nor neutral.
+    #[doc(hidden)]
+    pub fn changes_data(&self) -> bool {
+        !self.read_only && !self.neutral
+    }
+
+    /// Moves what is drawn into `value`, which is all that a generator and a history see.
+    pub(super) fn move_draws_to_value(&mut self, pools: &Pools, is_http: bool) {
+        if !is_http {
+            self.value = self.send.take().map_or(self.value.take(), Value::from);
+            return;
+        }
+        let mut arguments = self.value.as_object().cloned().unwrap_or_default();
+        for text in self.send.iter_mut().chain(&mut self.body) {
+            *text = argument_template::extract_arguments(text, pools, &mut arguments);
+        }
+        if !arguments.is_empty() {
+            self.value = arguments.into();
+        }
+        if self.ok.is_none() {
+            let absent = self.read_only.then_some(("404", "nil"));
+            let results = [("2xx", "{body}")].into_iter().chain(absent);
+            self.ok = Some(Meanings::Results(results.map(|(a, b)| (a.into(), b.into())).collect()));
+            let rejections = REJECTIONS.into_iter().filter(|it| *it != 404 || !self.read_only);
+            self.fail.get_or_insert(Meanings::Many(rejections.map(Value::from).collect()));
+        }
+    }
+
+    /// Declares a body as JSON if it is, unless the request has a type already.
+    pub(super) fn add_content_type(&mut self, client: &ClientConfig) {
+        let common: BTreeMap<String, Value> = client.get("headers").unwrap_or_default();
+        let mut names = self.headers.keys().chain(common.keys());
+        if self.body.as_deref().is_some_and(targets_clients::template::is_json)
+            && !names.any(|name| name.eq_ignore_ascii_case("content-type"))
+        {
+            self.headers.insert("Content-Type".to_owned(), "application/json".to_owned());
+        }
+    }
+
+    pub(super) fn check_templates(&self, pools: &Pools, is_http: bool) -> Result<(), ConfigError> {
+        let requests = Vec::from_iter(self.send.iter().chain(&self.body).map(String::as_str));
+        let of_client: &[&str] = if is_http { &["key", "value"] } else { &[] };
+        let (mut drawn, check) = (serde_json::Map::new(), |text, others| {
+            argument_template::check_text(text, pools, others).map_err(|error| error.to_string())
+        });
+        for text in &requests {
+            check(text, of_client)?;
+            argument_template::extract_arguments(text, pools, &mut drawn);
+        }
+        argument_template::texts_in(&self.value).into_iter().try_for_each(|it| check(it, &[]))?;
+        let wrong = match self {
+            Self { read_only: true, neutral: true, .. } => "cannot be both read-only and neutral",
+            _ if is_http
+                && !drawn.is_empty()
+                && !self.value.is_null()
+                && !self.value.is_object() =>
+            {
+                "`value` has to be a table if the request has pools"
+            }
+            Self { send: Some(_), .. } if !is_http && !self.value.is_null() => {
+                "has either `send` or `value`, except with the http client"
+            }
+            Self { body, ok, fail, .. }
+                if !is_http && (body, ok, fail) != (&None, &None, &None) =>
+            {
+                "`body`, `ok` and `fail` apply only to the http client"
+            }
+            _ => return Ok(()),
+        };
+        Err(wrong.into())
+    }
+
     /// Its request, for the HTTP client.
     pub fn request(&self) -> Option<Request> {
         let Self { send, body, ok, fail, .. } = self.clone();
@@ -85,6 +189,10 @@ impl UserOperation {
 }
 
 impl UserWorkload {
+    pub(super) fn has_no_program(&self) -> bool {
+        self.checker.is_missing() && self.model.is_missing()
+    }
+
     /// With a model, the read-only operations are final unless others are declared so.
     fn is_final(&self, operation: &UserOperation) -> bool {
         operation.is_final
@@ -105,6 +213,7 @@ impl UserWorkload {
                 name.clone(),
                 UserOperation {
                     is_final: self.is_final(it),
+                    ignore: [&it.ignore[..], &self.ignore].concat(),
                     send: None,
                     body: None,
                     ok: None,
@@ -139,8 +248,10 @@ impl UserWorkload {
         }
         let speaks_lines =
             driver.starts_processes() || driver.name() == targets_clients::drivers::STDIO;
-        if !speaks_lines && driver.name() != "http" {
-            return Err("[workload] needs an http, program or stdio client".into());
+        let sends_text = TEXT_CLIENTS.contains(&driver.name());
+        if !speaks_lines && !sends_text && driver.name() != "http" {
+            let clients = "an http, redis, postgres, mysql, program or stdio client";
+            return Err(format!("[workload] needs {clients}").into());
         }
         for (name, operation) in &self.operations {
             let is_plain = |c: char| c.is_ascii_alphanumeric() || "-_".contains(c);
@@ -161,7 +272,8 @@ impl UserWorkload {
                 }
                 Some(request) => request.check(),
                 None if !operation.headers.is_empty() => Err("headers needs send".into()),
-                None if speaks_lines => Ok(()),
+                None if speaks_lines || sends_text && operation.value.is_string() => Ok(()),
+                None if sends_text => Err("needs a command or a statement as `send`".into()),
                 None => Err("needs a request, such as send = \"POST /seats\"".into()),
             };
             checked.map_err(|error: ConfigError| {

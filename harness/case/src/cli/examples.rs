@@ -47,6 +47,8 @@ Examples:
   tribunal init --like etcd
   # Describe a system that is tested through your own client program
   tribunal init --name mykv --nodes 3 --port 8080 --client program
+  # Test every operation of an OpenAPI document, without a model
+  tribunal init --api openapi.yaml
 
   # Test the retries and side effects of the service in a Compose file
   tribunal init --compose compose.yml";

@@ -253,6 +253,10 @@ pub struct InitFlags {
     #[arg(long, value_name = "SERVER", conflicts_with_all = ["start", "port", "nodes", "client", "service", "compose"])]
     pub like: Option<Option<String>>,
 
+    /// Write the operations of this OpenAPI file, or of the server at this `redis://` address
+    #[arg(long, value_name = "SOURCE", conflicts_with_all = ["like", "queue", "client", "service", "compose"])]
+    pub api: Option<String>,
+
     /// Describe a message queue, which claims to deliver at least once
     #[arg(long, conflicts_with_all = ["like", "service", "compose"])]
     pub queue: bool,

@@ -268,11 +268,15 @@ impl Types {
 
     fn workload(&self) -> Value {
         let Self { any, switch, number, command, text, .. } = self;
-        let pointers = named(text);
+        let (pointers, fields) = (named(text), json!({ "type": "array", "items": text }));
         let own = [
             ("weight", number, "The relative frequency of the operation"),
             ("value", any, "The argument; \"1..9\", \"unique\" and one-of generate values"),
             ("read-only", switch, "Whether the operation is read-only"),
+            ("neutral", switch, "Whether the operation must not change any answer"),
+            ("unordered", switch, "Whether the order of the lists in its answer is unspecified"),
+            ("ignore", &fields, "The names or JSON pointers of fields that are not compared"),
+            ("safe", switch, "Whether the operation may be sent to a cluster that others use"),
             ("final", switch, "Whether the operation also runs after the faults are healed"),
             ("keyed", switch, "Whether the operation gets one of the workload's keys"),
             ("saves", &pointers, "JSON pointers to parts of the result, for other arguments"),
@@ -282,6 +286,8 @@ impl Types {
             ("checker", command, "The program that checks the operations"),
             ("model", command, "The model program against which the operations are checked"),
             ("order", text, "A JSON pointer to the revision in a result, as a hint for the search"),
+            ("pools", &named(any), "The values of the placeholders in operations, by name"),
+            ("ignore", &fields, "The fields that are not compared in any answer"),
             ("operations", &operations, "The operations, by name"),
         ])
     }

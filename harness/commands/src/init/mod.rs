@@ -1,5 +1,6 @@
 //! `tribunal init`: writes the description of somebody's own system, from flags or from answers.
 
+mod api;
 mod client_tables;
 mod compose;
 mod like;
@@ -47,6 +48,7 @@ pub(super) fn init(args: &InitArgs, flags: &InitFlags) -> Result<Ending, Failure
             helpers.extend(template.helpers.into_iter().map(beside));
             template.system_file
         }
+        _ if let Some(source) = &flags.api => api::system_file(args, source)?,
         Some(compose) => compose::system_file(args, flags, compose)?,
         None if !is_built_in && !flags.queue && is_service()? => service::of_processes(args),
         None => database_file(args, flags)?,

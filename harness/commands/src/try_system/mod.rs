@@ -115,6 +115,8 @@ fn talk(tried: &Tried, site: &Site) -> Result<Ending, Failure> {
     let Nodes::Real { deployment, tag } = &site.nodes else {
         return Err(Failure::Internal("`tribunal try` requires real processes".to_owned()));
     };
+    let case =
+        &if deployment.outlives_run() { case.with_only_safe_operations()? } else { case.clone() };
     if let Some(why) = harness_run::verdict::user_model::failure_to_start(case) {
         return Err(Failure::SetUp(why));
     }

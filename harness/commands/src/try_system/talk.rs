@@ -10,7 +10,7 @@ use harness_config::exit::Failure;
 use harness_config::terminal::screen::{harmless, harmless_sentence, say};
 use harness_run::{cluster, greeting};
 use harness_store::RunDir;
-use std::collections::VecDeque;
+use std::collections::{BTreeSet, VecDeque};
 use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -178,6 +178,9 @@ impl<'a> Talk<'a> {
                 ops.extend(result.into_iter().flat_map(|result| self.follow_up(&op, &result)));
             }
         }
+        if self.asks.compares_views() {
+            self.review_refusals();
+        }
         for (node, f) in &self.refused {
             if !self.done.contains(f) {
                 let cause = format!(
@@ -188,6 +191,26 @@ impl<'a> Talk<'a> {
             }
         }
         self.findings
+    }
+
+    /// A random call is often invalid, so only a system that accepts no read or no write is wrong.
+    fn review_refusals(&mut self) {
+        let refused = std::mem::take(&mut self.refused).into_iter().map(|(_, f)| f);
+        let refused = BTreeSet::from_iter(refused.filter(|f| !self.done.contains(f)));
+        if !refused.is_empty() {
+            let names = Vec::from_iter(refused).join(", ");
+            say(&format!(
+                "\nNOTE: these were rejected, and may need other data or arguments: {names}"
+            ));
+        }
+        let done = self.done.iter().filter_map(|f| self.user_operations.as_ref()?.get(f));
+        let (reads, writes) =
+            (done.clone().any(|it| it.read_only), done.clone().any(|it| it.changes_data()));
+        for (_, what) in
+            [(reads, "only reads"), (writes, "changes data")].into_iter().filter(|it| !it.0)
+        {
+            self.findings.add(NodeId(0), format!("no operation that {what} has succeeded"), None);
+        }
     }
 
     /// The operations for a node, of those that the system has.
@@ -373,7 +396,7 @@ impl<'a> Talk<'a> {
         say(&format!("    {} {word}: {}", op.f, harmless_sentence(why)));
         let heard = said.last().map(|(_, heard)| heard.as_str());
         let of_workload =
-            self.asks.workload.as_ref().and_then(|it| it.operations.get(op.f)?.request());
+            self.asks.expanded_workload().and_then(|it| it.operations.get(op.f)?.request());
         let is_refusal = matches!(outcome, Outcome::Fail(_))
             && heard.is_some()
             && !is_unreadable(why)
@@ -386,6 +409,14 @@ impl<'a> Talk<'a> {
                 let cause =
                     format!("the client's login is rejected: {}", harmless_sentence(reason));
                 self.findings.add(node, cause, None);
+            }
+            _ if self.asks.compares_views()
+                && heard.is_some()
+                && !is_late
+                && !is_unreadable(why)
+                && !is_for_good(why) =>
+            {
+                self.refused.push((node, op.f));
             }
             _ if is_refusal && why == "mismatch" => self.refused.push((node, op.f)),
             (Some(request), Some((status, body))) => {
@@ -463,12 +494,15 @@ impl<'a> Talk<'a> {
     /// How long the others take to do without a node that was killed.
     pub(super) fn failover(mut self, victim: NodeId) {
         let begun = Instant::now();
-        let ops = self.questions(NodeId(0));
-        let Some(op) = ops.first() else { return };
+        let mut ops = self.questions(NodeId(0));
+        // Any one call with random arguments may be invalid.
+        match self.user_operations.as_ref().filter(|_| self.asks.compares_views()) {
+            Some(operations) => ops.retain(|op| operations.is_drawn_change(op.f)),
+            None => ops.truncate(1),
+        }
+        let mut turns = ops.iter().cycle();
         while begun.elapsed() < FAILOVER_MAX {
-            if is_interrupted() {
-                return;
-            }
+            let Some(op) = turns.next().filter(|_| !is_interrupted()) else { return };
             for node in (0..self.nodes).map(NodeId).filter(|node| *node != victim) {
                 if let Outcome::Ok(_) = self.ask(node, op) {
                     let seconds = begun.elapsed().as_secs_f64();

@@ -157,7 +157,7 @@ impl<C: Client> Driver<C> {
             let until_ns = match next {
                 NextStep::Done => return,
                 NextStep::Invoke { thread, process, node, op } => {
-                    if scheduler.sweep.is_none() {
+                    if scheduler.may_retry() {
                         self.retries.begin(thread, &op, now_ns, &self.recorder);
                     }
                     if !scheduler.is_probing() {

@@ -8,6 +8,7 @@
 //!   heal         idle, or waiting to recover   every fault undone, and seen to be
 //!   settle       idle, or waiting to converge  none
 //!   final-reads  every key on every node       none
+//!                or rounds of calls and views  those between two views
 //!   probes       what worked before the faults none
 //!   done
 //! ```
@@ -32,6 +33,7 @@ pub mod interrupt;
 mod loopback_servers;
 mod member_routing;
 pub mod nemesis_thread;
+mod phase_driver;
 mod phases;
 mod probes;
 mod real;
@@ -48,6 +50,7 @@ pub(crate) mod session;
 pub mod simulated;
 mod test_command;
 mod test_turns;
+mod views;
 
 pub use disks::doubt as doubt_about_disks;
 pub use real::{RealRun, event_loop};

@@ -6,7 +6,7 @@
 
 use super::driver::NemesisReport;
 use super::interrupt::Interrupts;
-use super::phases::Overtime;
+use super::phase_driver::Overtime;
 use crate::verdict::node_logs;
 use checkers_core::history::notes::{FaultNote, FaultStep, Note};
 use checkers_core::service::AuditStep;
@@ -44,6 +44,7 @@ enum Order {
     /// The main phase begins.
     Start(Instant),
     NoteStop,
+    ResumeRequests,
     /// Undo everything and say whether that worked.
     Heal(oneshot::Sender<bool>),
     /// Take these steps, and say how that went.
@@ -165,6 +166,11 @@ impl NemesisThread {
         let _ = self.orders.send(Order::NoteStop);
     }
 
+    /// See [`Engine::resume_requests`].
+    pub(super) fn resume_requests(&self) {
+        let _ = self.orders.send(Order::ResumeRequests);
+    }
+
     /// See [`Engine::replace_workers`].
     pub(super) fn replace_workers(&self) {
         let _ = self.orders.send(Order::ReplaceWorkers);
@@ -245,6 +251,7 @@ fn follow<E: Environment>(
         match orders.try_recv() {
             Ok(Order::Start(at)) => main_start = Some(at),
             Ok(Order::NoteStop) => engine.note_stop(),
+            Ok(Order::ResumeRequests) => engine.resume_requests(),
             Ok(Order::Heal(answer)) => {
                 main_start.get_or_insert_with(Instant::now);
                 engine.begin_heal();

@@ -4,12 +4,14 @@ use super::child_errors::ChildErrors;
 use super::every_node::EveryNode;
 use super::final_queries::{FinalQueries, RedeliveryTrigger};
 use super::first_queries::FirstQueries;
+use super::phase_driver::{Overtime, PhaseDriver};
 use super::probes::{ProbeStep, Prober};
 use super::recorder::Recorder;
 use super::recovery_wait::RecoveryWait;
 use super::roll_call::RollCaller;
 use super::scheduler::Scheduler;
 use super::service_watch::AUDIT_OVERTIME;
+use super::views::Views;
 use checkers::audit::RollCall;
 use checkers_core::crashes;
 use checkers_core::history::History;
@@ -17,11 +19,7 @@ use checkers_core::history::model::adapter::LEFT_CLUSTER;
 use checkers_core::history::notes::{Note, Phase};
 use checkers_core::service::Record;
 use harness_case::TestCase;
-use nemesis::engine::WorkerActivity;
 use std::time::Duration;
-use targets_core::child_exits::ChildExit;
-use targets_core::inspection::{CommandResult, Query};
-use targets_core::links::NodeId;
 
 /// How much longer the main phase may last for kinds of faults that have not had their turn. Each
 /// of them may first have to wait for a slow system to recover.
@@ -30,69 +28,14 @@ const UNTRIED_FAULTS_OVERTIME: Duration = Duration::from_secs(120);
 /// How often a run that watches for a crash loop looks whether that is already decided.
 const EXIT_POLL_INTERVAL: Duration = Duration::from_secs(5);
 
-/// Why the main phase lasts longer than planned.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Overtime {
-    /// An audit step or the boot of a host is not over.
-    UnfinishedStep,
-    UntriedFaults,
-}
-
-/// Connects a scheduler and a recorder to clients, faults and a clock. Whatever the cluster reports
-/// during a wait is recorded.
-pub(super) trait PhaseDriver {
-    fn now_ns(&self) -> u64;
-
-    fn parts(&mut self) -> (&mut Scheduler, &mut Recorder);
-
-    /// Whether the run has to end early, for another reason than a violation.
-    fn is_stopped(&self) -> bool;
-
-    fn show_progress(&mut self, activity: &'static str);
-
-    /// Carries out operations until the scheduler has no more.
-    async fn operate(&mut self);
-
-    /// Returns early if the run is stopped.
-    async fn wait(&mut self, length: Duration);
-
-    /// Nothing if the run is stopped, or its nodes run no commands.
-    async fn query(&mut self, query: Query) -> Option<Vec<CommandResult>>;
-
-    /// The last moment at which the clock may be reset.
-    fn end_baseline(&mut self) {}
-
-    async fn start_faults(&mut self, first: &FirstQueries);
-
-    /// As [`Self::operate`], but the faults may slow the workload down or end it.
-    async fn operate_under_faults(&mut self, overtime: Option<Overtime>);
-
-    fn needs_overtime(&self, overtime: Overtime) -> bool;
-
-    /// Lets the faults go on until this time, unless a scenario ends the main phase.
-    async fn wait_for_faults(&mut self, until_ms: u64);
-
-    /// Undoes all faults, and records what the engine has gathered.
-    async fn heal(&mut self);
-
-    fn replace_workers(&mut self);
-
-    /// Closes the connections of the clients from this one on. All are idle.
-    fn replace_clients(&mut self, first: u32);
-
-    /// The error exits of permanent child processes since the last call, with their times.
-    fn take_child_errors(&mut self) -> Vec<(u64, NodeId, ChildExit)>;
-
-    async fn take_worker_activity(&mut self) -> WorkerActivity;
-}
-
 /// Returns whether the run got to its end. Its faults are healed in any case.
 pub(super) async fn run_phases(
     case: &TestCase,
     driver: &mut impl PhaseDriver,
     mut first: FirstQueries,
 ) -> bool {
-    let mut run = Run { case, driver, child_errors: ChildErrors::new(case) };
+    let mut run =
+        Run { case, driver, child_errors: ChildErrors::new(case), views: Views::of(case) };
     run.prepare(&mut first).await;
     run.run_main_phase(&first).await;
     run.heal_and_audit(first).await.is_ok()
@@ -105,6 +48,7 @@ struct Run<'a, D> {
     case: &'a TestCase,
     driver: &'a mut D,
     child_errors: ChildErrors,
+    views: Option<Views<'a>>,
 }
 
 impl<D: PhaseDriver> Run<'_, D> {
@@ -122,6 +66,9 @@ impl<D: PhaseDriver> Run<'_, D> {
             self.scheduler().begin_main();
         }
         self.driver.show_progress("baseline");
+        if let Some(views) = &mut self.views {
+            views.take_baseline(self.driver).await;
+        }
         let baseline = self.call_roll(RollCaller::baseline(self.case, self.driver.now_ns())).await;
         self.driver.end_baseline();
         self.record(baseline);
@@ -167,7 +114,8 @@ impl<D: PhaseDriver> Run<'_, D> {
         self.driver.show_progress("settle");
         // An attempt of an exploration has settled and run its queries already.
         let is_attempt = self.case.spec.attempt.is_some();
-        if !is_attempt {
+        // Views wait for a quiet system themselves.
+        if !is_attempt && self.views.is_none() {
             self.driver.wait(self.case.spec.settle).await;
         }
         self.watch_for_repeated_exits().await;
@@ -181,6 +129,11 @@ impl<D: PhaseDriver> Run<'_, D> {
         self.scheduler().begin_final_reads();
         self.driver.operate().await;
         self.read_every_node(&mut rounds, Phase::FinalReads).await;
+        if let Some(views) = self.views.take() {
+            self.driver.show_progress("views");
+            let summary = views.run(self.driver).await;
+            self.record(summary);
+        }
         if !is_attempt {
             self.run_final_queries(first).await;
         }

@@ -6,7 +6,8 @@ use super::driver::{self, Driver, RunClock};
 use super::first_queries::FirstQueries;
 use super::interrupt::Interrupts;
 use super::nemesis_thread::NemesisThread;
-use super::phases::{Overtime, PhaseDriver, run_phases};
+use super::phase_driver::{Overtime, PhaseDriver};
+use super::phases::run_phases;
 use super::recorder::Recorder;
 use super::retries::Retries;
 use super::scheduler::Scheduler;
@@ -16,6 +17,7 @@ use harness_case::TestCase;
 use harness_config::exit::Failure;
 use harness_config::terminal::progress::Progress;
 use nemesis::engine::WorkerActivity;
+use nemesis::scenario::Scenario;
 use std::sync::mpsc::TryRecvError;
 use std::time::Duration;
 use targets_core::child_exits::ChildExit;
@@ -214,6 +216,19 @@ impl<C: Client> PhaseDriver for RealDriver<'_, C> {
             evaluation.time_ns += main_ns;
             driver.recorder.record(clock.now_ns(), &evaluation);
         }
+    }
+
+    async fn take_steps(&mut self, steps: Scenario) -> Result<(), String> {
+        self.is_healed = false;
+        self.nemesis.resume_requests();
+        let mut stop = self.interrupts.stop();
+        let taken = async {
+            tokio::select! {
+                (result, _) = self.nemesis.take_steps(steps) => result,
+                Ok(_) = stop.wait_for(|it| *it) => Err("the run was stopped".to_owned()),
+            }
+        };
+        self.driver.wait_for(taken).await
     }
 
     fn replace_workers(&mut self) {

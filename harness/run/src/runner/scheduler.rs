@@ -27,7 +27,7 @@ use super::script::{Cue, Script};
 use checkers_core::history::{Op, Outcome, Process};
 use harness_case::TestCase;
 use harness_config::exit::Failure;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, VecDeque};
 use targets_core::links::NodeId;
 use targets_systems::catalogue::Interface;
 use workloads::catalogue::Phases;
@@ -91,6 +91,14 @@ impl Sweep {
     }
 }
 
+/// Operations for given nodes, which begin in their order as threads become free.
+#[derive(Debug)]
+pub(super) struct Batch {
+    pub(super) calls: VecDeque<(NodeId, Op)>,
+    /// No call begins after this time.
+    pub(super) until_ns: u64,
+}
+
 /// Sends the repeated final reads of each key to one node after the other.
 #[derive(Debug, Default)]
 struct FinalRotation {
@@ -140,6 +148,32 @@ impl FirstTurns {
     }
 }
 
+/// Lets a thread go on as a new process, and so on another node, while nobody is served. Only an
+/// indeterminate outcome would do that otherwise, so all threads could end up on standbys for good.
+#[derive(Debug, Default)]
+struct Refusals {
+    /// By function: the failures since its last success. Nothing if processes have to stay.
+    in_a_row: Option<BTreeMap<&'static str, u32>>,
+}
+
+impl Refusals {
+    const PER_NEW_PROCESS: u32 = 10;
+
+    /// Simulated seeds keep their histories, and clients with a session keep their node.
+    fn of(case: &TestCase) -> Self {
+        let has_sessions = case.workload.properties().has_sessions && !case.compares_views();
+        let may_move = !case.is_simulated() && !has_sessions && case.client_nodes() > 1;
+        Self { in_a_row: may_move.then(BTreeMap::new) }
+    }
+
+    fn needs_new_process(&mut self, op: &Op, outcome: &Outcome) -> bool {
+        let Some(in_a_row) = &mut self.in_a_row else { return false };
+        let count = in_a_row.entry(op.f).or_default();
+        *count = if matches!(outcome, Outcome::Fail(_)) { *count + 1 } else { 0 };
+        *count > 0 && count.is_multiple_of(Self::PER_NEW_PROCESS)
+    }
+}
+
 /// Threads, the processes that they act under, and what says what they do.
 #[derive(Debug)]
 pub struct Scheduler {
@@ -147,8 +181,10 @@ pub struct Scheduler {
     /// Reads of every node, which take the source's place while they last.
     round: Option<Round>,
     pub(super) sweep: Option<Sweep>,
+    pub(super) batch: Option<Batch>,
     rotation: Option<FinalRotation>,
     first_turns: FirstTurns,
+    refusals: Refusals,
     pub(super) routing: MemberRouting,
     threads: Vec<ThreadId>,
     free: Vec<ThreadId>,
@@ -167,11 +203,15 @@ impl Scheduler {
     #[doc(hidden)]
     pub fn for_case(case: &TestCase) -> Result<Self, Failure> {
         let (clients, nodes) = (case.spec.clients, case.spec.nodes);
-        let Some(operations) = &case.operations else {
+        // Listed calls are sent in batches, and nothing else may change the data.
+        let script =
+            if case.has_listed_calls() { Some(&[][..]) } else { case.operations.as_deref() };
+        let Some(operations) = script else {
             let (rotation, first_turns) = (FinalRotation::of(case), FirstTurns::of(case));
             return Ok(Self {
                 rotation,
                 first_turns,
+                refusals: Refusals::of(case),
                 routing: MemberRouting::of(case),
                 ..Self::new(case.phases()?, case.choice()?, clients)
             });
@@ -198,8 +238,10 @@ impl Scheduler {
             source,
             round: None,
             sweep: None,
+            batch: None,
             rotation: None,
             first_turns: FirstTurns::default(),
+            refusals: Refusals::default(),
             routing: MemberRouting::default(),
             free: threads.clone(),
             threads,
@@ -264,6 +306,13 @@ impl Scheduler {
         if now_ns < self.resume_ns {
             return NextStep::Wait { until_ns: Some(self.resume_ns) };
         }
+        if let Some(batch) = &mut self.batch {
+            let thread = self.free.first().copied().filter(|_| now_ns < batch.until_ns);
+            return match thread.and_then(|thread| Some((thread, batch.calls.pop_front()?))) {
+                Some((thread, (node, op))) => self.invoke(thread, node, op),
+                None => self.done(),
+            };
+        }
         if let Some(sweep) = &self.sweep {
             let Some(node) = sweep.next_node().filter(|_| self.idle()) else { return self.done() };
             if now_ns < sweep.start_ns {
@@ -327,17 +376,25 @@ impl Scheduler {
         if matches!(outcome, Outcome::Info(_)) && !self.is_probing() {
             self.processes[thread as usize] += self.threads.len() as u32;
         }
-        if self.sweep.as_ref().is_some_and(|sweep| sweep.probe.is_some()) {
+        if self.batch.is_some() || self.sweep.as_ref().is_some_and(|sweep| sweep.probe.is_some()) {
             return process;
         }
         if let Some(round) = &mut self.round {
             round.complete(now_ns, thread, op, outcome);
         } else if let Source::Generated { phases, choice } = &mut self.source {
             choice.completed(thread);
+            if self.refusals.needs_new_process(op, outcome) {
+                self.processes[thread as usize] += self.threads.len() as u32;
+            }
             let context = Context { now_ns, free: &self.free, threads: &self.threads };
             phases.update(&context, &Update::Completed { thread, op, outcome });
         }
         process
+    }
+
+    /// Probes and the calls of a batch are sent only once.
+    pub(super) fn may_retry(&self) -> bool {
+        self.sweep.is_none() && self.batch.is_none()
     }
 
     /// Whether the current operation stays out of the history.
@@ -421,5 +478,34 @@ impl Scheduler {
 
     fn process(&self, thread: ThreadId) -> Process {
         Process::client(self.processes[thread as usize])
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{NextStep, NodeId, Outcome, Scheduler};
+    use harness_case::CaseDraft;
+
+    #[test]
+    fn clients_that_only_standbys_answer_reach_the_leader_again() {
+        let flags = ["raft", "--nodes=3", "--clients=3", "--faults=none", "--seed=1", "--rate=0"];
+        let case = CaseDraft::parse(flags).unwrap().resolve().unwrap();
+        let mut scheduler = Scheduler::for_case(&case).unwrap();
+        scheduler.set_leader(Some(NodeId(0)));
+        // Even processes keep their nodes, which are n2 and n3 for these.
+        scheduler.processes = vec![2, 4, 8];
+        let mut served_late = 0;
+        for now_ns in 0..300 {
+            let NextStep::Invoke { thread, node, op, .. } = scheduler.next(now_ns) else {
+                panic!()
+            };
+            let outcome = match node {
+                NodeId(0) => Outcome::Ok(op.value.clone()),
+                _ => Outcome::Fail("read-only".into()),
+            };
+            served_late += u32::from(node == NodeId(0) && now_ns >= 200);
+            scheduler.complete(now_ns, thread, &op, &outcome);
+        }
+        assert!(served_late > 0);
     }
 }

@@ -15,7 +15,8 @@ use super::crash_states::SimulatedNodes;
 use super::driver::NemesisReport;
 use super::first_queries::FirstQueries;
 use super::nemesis_thread::translate;
-use super::phases::{Overtime, PhaseDriver, run_phases};
+use super::phase_driver::{Overtime, PhaseDriver};
+use super::phases::run_phases;
 use super::recorder::Recorder;
 use super::retries::Retries;
 use super::scheduler::{NextStep, Scheduler};
@@ -35,6 +36,7 @@ use harness_config::terminal::screen::harmless_lines;
 use harness_store::RunDir;
 use nemesis::engine::{Engine, EngineOptions, Happened, WorkerActivity};
 use nemesis::ledger::Ledger;
+use nemesis::scenario::Scenario;
 use std::cell::OnceCell;
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -428,6 +430,19 @@ impl PhaseDriver for Stage<'_> {
         );
     }
 
+    async fn take_steps(&mut self, steps: Scenario) -> Result<(), String> {
+        self.engine.resume_requests();
+        self.engine.request(0, steps);
+        while !self.is_stopped() {
+            self.poll();
+            if let Some((_, result)) = self.engine.take_finished_requests().pop() {
+                return result;
+            }
+            self.advance(self.now_ns() + 10 * MS);
+        }
+        Err("the run was stopped".to_owned())
+    }
+
     fn replace_workers(&mut self) {
         // The engine knows the time only from its last poll.
         self.poll();
@@ -490,7 +505,7 @@ impl Stage<'_> {
             match if is_ended { self.scheduler.done() } else { self.scheduler.next(now_ns) } {
                 NextStep::Done => return,
                 NextStep::Invoke { thread, process, node, op } => {
-                    if self.scheduler.sweep.is_none() {
+                    if self.scheduler.may_retry() {
                         self.retries.begin(thread, &op, now_ns, &self.recorder);
                     }
                     if !self.scheduler.is_probing() {

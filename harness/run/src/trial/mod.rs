@@ -24,6 +24,7 @@ mod summary;
 mod tested;
 mod user_checker;
 mod victim_probes;
+pub mod view_coverage;
 pub mod warnings;
 
 use crate::runner::Recorded;
@@ -54,7 +55,12 @@ use targets::external::assertions::Assertions;
 
 /// Runs a test in this process, without the faults that the site does not support.
 pub fn run_test(case: &TestCase, run: &RunDir, site: &Site) -> Result<Ending, Failure> {
-    let mut case = case.clone();
+    let mut case = match &site.nodes {
+        Nodes::Real { deployment, .. } if deployment.outlives_run() => {
+            case.with_only_safe_operations()?
+        }
+        _ => case.clone(),
+    };
     if matches!(&site.nodes, Nodes::Real { deployment, .. } if deployment.may_hold_earlier_data()) {
         super::test_data::use_fresh_values(&mut case);
     }
@@ -270,6 +276,7 @@ impl Trial<'_> {
         )?;
         let mut later = warnings::of_history(self.case, &recorded, coverage);
         later.append(of_cluster);
+        later.append(view_coverage::of_history(case, &recorded.history));
         later.append(markers::analyze(case, run, &recorded.history, &judged, markers.as_ref()));
         later.note(Reason::KeptData, data.conclude(&judged.verdict));
         later.not_tested(Reason::EnvironmentLimit, warnings::missed_syncs(&judged.verdict, run));

@@ -109,7 +109,9 @@ pub fn timed_steps(history: &History, plan: &[PlannedFault], roster: &Roster) ->
     let main_ns = model.phase_start(Phase::Main).map_or(0, |at| at.time_ns);
     let (mut steps, mut elections, mut leader) =
         (Vec::new(), model.leaders.iter().peekable(), None);
-    for fault in model.faults.iter().filter(|fault| fault.is_requested) {
+    // Later faults belong to the comparison of views, which a repetition has anyway.
+    let is_of_views = |it: &FaultSpan| model.phase_at(it.began.index) == Some(Phase::FinalReads);
+    for fault in model.faults.iter().filter(|fault| fault.is_requested && !is_of_views(fault)) {
         while let Some(elected) = elections.next_if(|it| it.at < fault.began) {
             leader = Some(&elected.node);
         }

@@ -57,6 +57,7 @@ pub(super) fn defects<'a>(
         unreadable::<Probes>,
         unreadable::<RollCall>,
         unreadable::<Supervised>,
+        unreadable::<checkers_core::views::Summary>,
     ];
     let mut defects = BTreeMap::new();
     for index in
@@ -86,7 +87,10 @@ pub(super) fn defects<'a>(
             // A script cannot generate the requests of a baseline.
             (
                 RollCall::NAME,
-                is_absent::<RollCall>(history) && is_audited && case.operations.is_none(),
+                is_absent::<RollCall>(history)
+                    && is_audited
+                    && case.operations.is_none()
+                    && !case.has_listed_calls(),
             ),
             (
                 Supervised::NAME,

@@ -36,6 +36,9 @@ pub(crate) fn probed_expectation(case: &TestCase, history: &History) -> Option<E
     let is_probed = checks.enforces(CHECKER)
         && checks.enforces(checkers::audit::CHECKER)
         && case.spec.crash_states.is_none()
+        // Views show that each node serves, and a list of calls has no generator.
+        && !case.compares_views()
+        && !case.has_listed_calls()
         && requested.peek().is_some()
         && requested.all(|fault| fault.ended.is_some());
     is_probed.then(|| expectation_after_faults(case, history))?

@@ -115,7 +115,8 @@ impl Causes {
         // A busy machine makes nodes slow without any fault. A crash explains its own lost replies.
         let was_slow = exits_until_ns == u64::MAX
             && has_unanswered_request(history.events(), |it| {
-                case.workload.looks.contains(&history.text(it.f))
+                // A read with random arguments may be invalid.
+                !case.compares_views() && case.workload.looks.contains(&history.text(it.f))
             });
         let applied = model.faults.iter().filter(|it| it.applied.is_some() && !it.is_refuted);
         let has_exit = model.exits.iter().any(|it| it.at.time_ns < exits_until_ns);

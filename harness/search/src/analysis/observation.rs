@@ -19,6 +19,7 @@ use harness_run::panics;
 use harness_run::runner::simulated::Inspection;
 use harness_run::trial::events::{self, EventsFile};
 use harness_run::trial::simulated::try_out_with;
+use harness_run::trial::view_coverage::ViewCoverage;
 use harness_run::verdict::injected::{TimedStep, by_target, timed_steps};
 use harness_run::verdict::recovery::is_abandoned_removal;
 use harness_store::RunDir;
@@ -45,6 +46,7 @@ pub struct Observation {
     pub(crate) violation: Option<(Symptom, String)>,
     /// Only of a violation.
     pub(crate) history: Option<History>,
+    pub(crate) views: ViewCoverage,
     /// When the operations of the evidence ended. Times count from the main phase.
     pub(crate) evidence_ms: Vec<u64>,
     pub(crate) steps: Vec<TimedStep>,
@@ -97,6 +99,7 @@ impl Observation {
             violations: Vec::new(),
             violation: None,
             history: None,
+            views: ViewCoverage::default(),
             evidence_ms: Vec::new(),
             steps: Vec::new(),
             missed_faults: None,
@@ -236,6 +239,7 @@ impl Observation {
             observed.missed_faults = Some(why.clone());
         }
         observed.judgements = judgements;
+        observed.views.add(&observed.case, &history);
         observed.tried.outcome = outcome(observed.relevant_judgements());
         observed.history = is_invalid.then_some(history);
         observed.violations = observed.find_violations();

@@ -1,5 +1,6 @@
 //! A failing run as a scenario that can be made smaller, or more likely to fail. Pure.
 
+use super::call_list::CallList;
 use super::relative_targets::with_relative_target;
 use super::symptom::Cause;
 use crate::space::admission::Admission;
@@ -11,6 +12,7 @@ use harness_run::verdict::injected::TimedStep;
 use nemesis::scenario::step::{Action, Relative, StepKind, Target};
 use nemesis::scenario::{Roster, Scenario};
 use std::time::Duration;
+use workloads::call_list::Entry;
 
 /// In a compact scenario, the longest wait before a fault. Clients also go on so long at the end.
 const REST_MS: u64 = 1000;
@@ -50,6 +52,10 @@ pub struct Recipe {
     pub(crate) running_ms_per_failure: Option<u64>,
     /// The events of its steps without which it has not failed.
     pub(crate) needed_events: Vec<String>,
+    /// What `options` has as `--set calls`. There are no steps then.
+    pub(crate) calls: Option<CallList>,
+    /// Whether none of those can be removed.
+    pub(crate) has_minimal_calls: bool,
     pub(crate) roster: Roster,
 }
 
@@ -81,6 +87,8 @@ impl Recipe {
             skips_missing_events: false,
             running_ms_per_failure: None,
             needed_events: Vec::new(),
+            calls: CallList::of_case(case),
+            has_minimal_calls: false,
             is_relative,
             roster,
         }
@@ -118,6 +126,24 @@ impl Recipe {
 
     pub(crate) fn with_steps(&self, steps: &[TimedStep]) -> Self {
         Self { steps: steps.to_vec(), ..self.clone() }
+    }
+
+    /// The same with these calls in place of its workload and its faults.
+    pub(crate) fn with_calls(&self, calls: CallList, case: &TestCase) -> Self {
+        let mut options = self.options.clone();
+        calls.apply(&mut options, case);
+        Self { options, calls: Some(calls), rounds: 1, ..self.with_steps(&[]) }
+    }
+
+    /// The faults of its steps, or those among its calls.
+    pub(crate) fn causes(&self) -> Vec<Cause> {
+        let listed = self.calls.iter().flat_map(CallList::all).filter_map(|entry| match entry {
+            Entry::Step(text) => {
+                Cause::expected_of(&StepKind::parse(text, &self.roster)?, &self.roster)
+            }
+            _ => None,
+        });
+        self.steps.iter().map(Cause::of).chain(listed).collect()
     }
 
     /// A run stops right at its violation, which leaves a fault just long enough for those very
@@ -220,6 +246,9 @@ impl Recipe {
             let steps = written
                 .map_or(vec![StepKind::Wait { ms }, StepKind::End], |it| it.into_steps().collect());
             return Script { steps, longest_ms: ms };
+        }
+        if self.calls.is_some() && self.steps.is_empty() {
+            return Script { steps: vec![StepKind::End], longest_ms: 0 };
         }
         let mut script = Script::default();
         let limit = |ms: u64| if self.is_compact { ms.min(REST_MS) } else { ms };

@@ -10,6 +10,7 @@ use crate::analysis::recipe::{Recipe, without_flags};
 use crate::analysis::symptom::{Cause, Symptom, can_trigger};
 use crate::execution::runner::RUNS;
 use checkers::signature::{Anomaly, Signature};
+use checkers_core::views::{self, Difference};
 use harness_run::executor::outcome::CaseOutcome;
 use nemesis::scenario::Scenario;
 use serde::{Deserialize, Serialize};
@@ -71,6 +72,18 @@ pub struct Finding {
     /// The events of its scenario without which it has not failed.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub needed_events: Vec<String>,
+    /// Its calls, if it has a list of them in place of random ones, as their user would write them.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub calls: Vec<String>,
+    /// The operation of the last one that changes data, once the list is minimal.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub needed_operation: Option<String>,
+    /// The operations and the faults of its minimal list, in order.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub minimal_operations: Vec<String>,
+    /// The operations of `[workload]` that its run has sent.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub sent_operations: BTreeSet<String>,
     /// The file operations that the faults of its run have hit without waiting for them.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub hit_events: Vec<String>,
@@ -229,14 +242,20 @@ impl Finding {
         rate: Rate,
         directory: &Path,
     ) -> Option<String> {
-        (self.scenario, self.faults, self.rate) = (recipe.lines(), recipe.steps.len(), rate);
+        self.causes = recipe.causes();
+        (self.scenario, self.faults, self.rate) = (recipe.lines(), self.causes.len(), rate);
+        let listed = recipe.calls.as_ref().and_then(|calls| Some((calls, recipe.spec().ok()?)));
+        self.calls = listed.as_ref().map(|(calls, case)| calls.describe(case)).unwrap_or_default();
+        let minimal = listed.as_ref().filter(|_| recipe.has_minimal_calls);
+        self.minimal_operations = minimal.map(|(calls, _)| calls.names()).unwrap_or_default();
+        self.needed_operation =
+            minimal.and_then(|(calls, case)| Some(calls.last_change(case)?.f.to_owned()));
         (self.rounds, self.running_ms_per_failure) = (recipe.rounds, recipe.running_ms_per_failure);
-        self.causes = recipe.steps.iter().map(Cause::of).collect();
         self.command = recipe.command().unwrap_or_default();
         self.needed_events.clone_from(&recipe.needed_events);
         self.nearby_events.clear();
         let replaced = observed.and_then(|it| self.adopt_run(recipe, it, directory));
-        if recipe.steps.is_empty() && rate.failed > 0 {
+        if self.causes.is_empty() && rate.failed > 0 {
             self.caused_by.iter_mut().for_each(Causes::forget_slowness);
         }
         replaced
@@ -263,6 +282,7 @@ impl Finding {
             .iter()
             .filter(|_| recipe.faults() <= EXPLAINED_FAULTS_MAX);
         self.crash_states = lines.cloned().collect();
+        self.sent_operations = observed.sent_operations();
         self.operations = observed.case.operations.as_ref().map(Vec::len);
         (self.symptom, self.sentence) = observed.violation.clone()?;
         (self.replays, self.caused_by) = (observed.replays(), observed.caused_by());
@@ -287,6 +307,36 @@ impl Finding {
             && self.causes.iter().any(|it| it.event.is_some());
         let at_any_time = self.causes.iter().map(|it| Cause { event: None, ..it.clone() });
         has_optional_events.then(|| at_any_time.collect())
+    }
+
+    pub(crate) fn may_need(&self, operation: &String) -> bool {
+        let needed = self.needed_operation.as_ref();
+        needed.map_or_else(|| self.sent_operations.contains(operation), |it| it == operation)
+    }
+
+    /// An operation that changes one answer as a whole usually changes fields of others too.
+    fn includes_field_of(&self, other: &Self) -> bool {
+        let [own, of_other] = [self, other].map(|it| it.symptom.signature());
+        self.needed_operation.is_some()
+            && [self, other].iter().all(|it| it.symptom.check == views::CHECKER)
+            && own.anomaly == of_other.anomaly
+            && own.name.as_deref() == of_other.name.as_deref().and_then(Difference::without_field)
+    }
+
+    /// Whether both are reduced to the same operations, and differ only in what shows that.
+    pub(crate) fn is_other_evidence_of(&self, other: &Self) -> bool {
+        !self.minimal_operations.is_empty()
+            && self.minimal_operations == other.minimal_operations
+            && self.symptom.anomaly() == other.symptom.anomaly()
+            && self.symptom.check == views::CHECKER
+            && !other.accounts_for(self)
+    }
+
+    /// The field in which its views differ.
+    pub(crate) fn field(&self) -> Option<String> {
+        let kind =
+            self.symptom.signature().name.filter(|_| self.symptom.check == views::CHECKER)?;
+        Difference::field_of(&kind).map(String::from)
     }
 
     fn has_fault_near(&self, event: &String) -> bool {
@@ -323,14 +373,18 @@ impl Finding {
     pub(crate) fn specificity(&self) -> usize {
         self.caused_by.as_ref().map_or(self.causes.len(), Causes::strength)
             + self.needed_events.len()
+            + usize::from(self.needed_operation.is_some())
+            + usize::from(self.field().is_some())
             + self.symptom.signature.as_ref().map_or(0, |it| it.lines.len())
     }
 
     /// The one rule for grouping and suppressing: the other has its signature, all its causes, and
-    /// faults at the events that it needs. In an exploration, the cause is the step.
+    /// faults at the events and calls of the operation that it needs. In an exploration, the cause
+    /// is the step.
     pub(crate) fn accounts_for(&self, other: &Self) -> bool {
-        self.symptom.covers(&other.symptom)
+        (self.symptom.covers(&other.symptom) || self.includes_field_of(other))
             && self.needed_events.iter().all(|event| other.has_fault_near(event))
+            && self.needed_operation.iter().all(|operation| other.may_need(operation))
             && match (&self.caused_by, &other.caused_by) {
                 _ if !other.test().is_empty() => self.scenario == other.scenario,
                 (Some(needed), Some(observed)) => observed.includes(needed),

@@ -16,6 +16,7 @@ use harness_run::executor::outcome::CaseOutcome;
 use serde::de::Error;
 use serde::{Deserialize, Deserializer, Serialize};
 use targets_core::events::Event;
+use workloads::call_list;
 
 /// The hunt decides what is tested and where, and an entry only how.
 const HUNT_SETTINGS: [&str; 17] = [
@@ -76,6 +77,8 @@ pub struct KnownFinding {
     pub(crate) caused_by: Option<Causes>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) needs_events: Vec<String>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) needs_operation: Option<String>,
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) any_fault: bool,
     #[serde(default, deserialize_with = "read_date")]
@@ -98,6 +101,9 @@ pub struct KnownFinding {
     pub(crate) flags: Flags,
     #[serde(default)]
     pub(crate) scenario: Vec<String>,
+    /// The lines of `--set calls`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) calls: Vec<String>,
     #[serde(default)]
     pub rate: Rate,
     /// See [`Self::fingerprint`].
@@ -252,7 +258,9 @@ impl KnownFinding {
         let Symptom { check, crash, signature } = finding.symptom.clone();
         let words = if finding.scenario.is_empty() { &finding.words } else { &finding.command };
         let causes = Vec::from_iter(finding.causes.iter().map(ListedCause::of));
-        let lines = [finding.symptom.signature().lines, finding.needed_events.clone()].concat();
+        let mut lines = [finding.symptom.signature().lines, finding.needed_events.clone()].concat();
+        lines.extend(finding.needed_operation.clone());
+        let (flags, calls) = split_off_calls(words.get(3..).unwrap_or_default());
         let trigger = match (finding.test(), &finding.caused_by) {
             ([], Some(caused_by)) => short_hash(&(caused_by, lines)),
             ([], None) => short_hash(&causes),
@@ -269,6 +277,7 @@ impl KnownFinding {
             unfinished: finding.is_unfinished(),
             caused_by: finding.caused_by.clone(),
             needs_events: finding.needed_events.clone(),
+            needs_operation: finding.needed_operation.clone(),
             any_fault: false,
             until: None,
             accept_unidentified: false,
@@ -276,7 +285,8 @@ impl KnownFinding {
             causes,
             also_under: Vec::new(),
             found_with: Vec::new(),
-            flags: Flags::Words(words.get(3..).unwrap_or_default().to_vec()),
+            flags: Flags::Words(flags),
+            calls,
             scenario: finding.scenario.clone(),
             rate: finding.rate,
             measured_with: None,
@@ -361,6 +371,7 @@ impl KnownFinding {
             symptom: self.symptom(),
             caused_by: self.caused_by.clone(),
             needed_events: self.needs_events.clone(),
+            needed_operation: self.needs_operation.clone(),
             causes: self.causes(),
             scenario: self.scenario.clone(),
             ..Finding::default()
@@ -369,7 +380,7 @@ impl KnownFinding {
 
     /// Identifies its flags and scenario, with the settings that a command has changed.
     pub fn fingerprint(&self, changes: &[String]) -> String {
-        short_hash(&(&self.flags, &self.scenario, changes))
+        short_hash(&(&self.flags, [&self.scenario[..], &self.calls].concat(), changes))
     }
 
     /// The settings from which changes count. A later addition to the system's file is a change
@@ -423,7 +434,10 @@ impl KnownFinding {
             {
                 true
             }
-            None => observed.steps.len() >= self.causes.len() && observed.missed_faults.is_none(),
+            None => {
+                (observed.steps.len() >= self.causes.len() || !self.calls.is_empty())
+                    && observed.missed_faults.is_none()
+            }
         };
         // A wrong read ends the faults, but the audit still finds damage.
         let is_audited = self.symptom().anomaly().is_damage()
@@ -451,6 +465,10 @@ impl KnownFinding {
         if let Flags::Words(_) = self.flags {
             // No flag says that a case had a steady load, which the system's file would override.
             flags.idle_rate.get_or_insert(None);
+        }
+        if !self.calls.is_empty() {
+            let option = format!("{}={}", call_list::OPTION, self.calls.join("\n"));
+            flags.options.get_or_insert_default().push(option);
         }
         if !self.scenario.is_empty() {
             flags.scenario = Some(Some(self.scenario.join("\n") + "\n"));
@@ -482,6 +500,16 @@ impl Symptom {
         let anomaly = serde_json::json!(signature.anomaly);
         format!("{}-{}", anomaly.as_str().unwrap_or_default(), short_hash(&(system, signature)))
     }
+}
+
+/// The flags without `--set calls`, and the lines of that.
+fn split_off_calls(words: &[String]) -> (Vec<String>, Vec<String>) {
+    let (mut flags, prefix) = (words.to_vec(), format!("{}=", call_list::OPTION));
+    let is_list = |pair: &[String]| pair[0] == "--set" && pair[1].starts_with(&prefix);
+    let list =
+        flags.windows(2).position(is_list).and_then(|at| flags.drain(at..at + 2).next_back());
+    let lines = list.iter().flat_map(|it| it[prefix.len()..].lines()).map(String::from).collect();
+    (flags, lines)
 }
 
 fn short_hash(value: &impl Serialize) -> String {

@@ -23,7 +23,7 @@ const STEP_NAMES: [&str; 6] =
     ["assert", "audit", "delay", "killed-caller", "lost-requests", "throttle"];
 
 /// The keys of an entry, in the order in which they are written.
-const KEYS: [&str; 20] = [
+const KEYS: [&str; 22] = [
     "name",
     "title",
     "system",
@@ -37,11 +37,13 @@ const KEYS: [&str; 20] = [
     "unfinished",
     "caused-by",
     "needs-events",
+    "needs-operation",
     "causes",
     "also-under",
     "found-with",
     "flags",
     "scenario",
+    "calls",
     "rate",
     "measured-with",
 ];

@@ -12,9 +12,8 @@ use harness_case::TestCase;
 use harness_config::exit::{Ending, Failure};
 use harness_run::executor::outcome::CaseOutcome;
 use harness_store::RunDir;
-use std::cell::RefCell;
 use std::sync::OnceLock;
-use std::thread::{Scope, ScopedJoinHandle};
+use std::thread::Scope;
 use std::time::{Duration, Instant};
 
 /// A tentative run may take so many times as long as the first run did, or this long.
@@ -22,21 +21,19 @@ const TENTATIVE_FACTOR: u32 = 3;
 const TENTATIVE_MIN: Duration = Duration::from_secs(5);
 
 impl Search<'_> {
-    /// Returns the threads of the cases that have begun meanwhile.
+    /// The cases that have begun meanwhile go on in `scope`.
     pub(super) fn calibrate<'scope>(
         &'scope self,
         scope: &'scope Scope<'scope, '_>,
-    ) -> Result<Vec<ScopedJoinHandle<'scope, ()>>, Failure> {
+    ) -> Result<(), Failure> {
         if self.journal().knowledge.profile.as_ref().is_some_and(|it| !it.is_estimate) {
-            return Ok(Vec::new());
+            return Ok(());
         }
-        let opening = RefCell::new(Vec::new());
         let begin_opening = |estimate: &Profile| {
             // Shared nodes get only faults whose length was measured.
             if self.policy.follows_up_failures() && !estimate.is_exclusive {
                 self.journal().knowledge.profile = Some(estimate.clone());
-                let cases = estimate.opening.iter().map_while(|_| self.begin_case(estimate, scope));
-                opening.borrow_mut().extend(cases);
+                estimate.opening.iter().try_for_each(|_| self.begin_case(estimate, scope));
             }
         };
         let first_run = OnceLock::new();
@@ -81,7 +78,7 @@ impl Search<'_> {
             self.save(&journal);
             journal.release_runs(&self.runner.directory, &runs);
         }
-        Ok(opening.into_inner())
+        Ok(())
     }
 
     /// Starts the next case of the opening, if there is one. The other runs of the calibration can
@@ -90,7 +87,7 @@ impl Search<'_> {
         &'scope self,
         estimate: &Profile,
         scope: &'scope Scope<'scope, '_>,
-    ) -> Option<ScopedJoinHandle<'scope, ()>> {
+    ) -> Option<()> {
         let position = {
             let journal = self.journal();
             journal.knowledge.work_list.has_waiting_opening(estimate).then_some(journal.position)?
@@ -98,14 +95,15 @@ impl Search<'_> {
         let is_over = || self.runner.is_stopped() || position >= self.hunt.cases_max;
         let slot = self.runner.capacity.acquire(Purpose::Case, &is_over)?;
         let proposal = self.propose(position).map_err(|it| self.fail(it)).ok()?;
-        Some(scope.spawn(move || {
+        scope.spawn(move || {
             match self.run_proposal(position, proposal, &|| false) {
                 Ok(Some(observed)) => self.follow_up_and_record(Some(position), observed),
                 Ok(None) => {}
                 Err(failure) => self.fail(failure),
             }
             drop(slot);
-        }))
+        });
+        Some(())
     }
 
     fn run_calibration(

@@ -1,6 +1,6 @@
 //! Decides by an experiment whether a failing case is the bug of a similar finding: it is if it
-//! passes without that finding's event and action. Most cases have many kinds of fault, so the
-//! effects alone would let one finding absorb other bugs.
+//! passes without that finding's event and action, or its operation. Most cases have many kinds of
+//! fault, so the effects alone would let one finding absorb other bugs.
 
 use super::Search;
 use crate::analysis::observation::Observation;
@@ -14,6 +14,7 @@ use harness_run::verdict::injected::TimedStep;
 use nemesis::registry::Verb;
 use std::sync::PoisonError;
 use std::time::{Duration, Instant};
+use workloads::call_list::Entry;
 
 /// A comparison with an accepted finding goes on for so long after `--time`.
 const OVERTIME: Duration = Duration::from_secs(30);
@@ -61,12 +62,15 @@ impl Search<'_> {
         let decides_verdict = journal.entry_of(case).is_some();
         let mut recipe = Recipe { admission: self.hunt.strategy.admission(), ..observed.recipe() };
         recipe.admission.profile.clone_from(&journal.knowledge.profile);
-        let recipe = without_triggers(&recipe, case, similar, &journal.knowledge.coverage)?;
+        let with_fewer_calls = without_operations(&recipe, observed, similar);
+        let is_of_calls = with_fewer_calls.is_some();
+        let recipe = with_fewer_calls
+            .or_else(|| without_triggers(&recipe, case, similar, &journal.knowledge.coverage))?;
         drop(journal);
         let faults =
             Vec::from_iter(recipe.steps.iter().map(|it| (case.symptom.clone(), Cause::of(it))));
         let comparisons = || self.comparisons.lock().unwrap_or_else(PoisonError::into_inner);
-        comparisons().is_due(&faults).then_some(())?;
+        (is_of_calls || comparisons().is_due(&faults)).then_some(())?;
         let overtime = if decides_verdict { OVERTIME } else { Duration::ZERO };
         let is_late = || self.runner.deadline.is_some_and(|it| Instant::now() >= it + overtime);
         let stop = || self.runner.is_aborted() || is_late();
@@ -86,6 +90,18 @@ impl Search<'_> {
         }
         None
     }
+}
+
+/// The calls of a case without the operations that the similar findings need, if they need any.
+fn without_operations(
+    recipe: &Recipe,
+    observed: &Observation,
+    similar: &[Finding],
+) -> Option<Recipe> {
+    let needed = Vec::from_iter(similar.iter().filter_map(|it| it.needed_operation.as_deref()));
+    let mut calls = observed.call_lists().pop().filter(|_| !needed.is_empty())?;
+    calls.entries.retain(|it| !matches!(it, Entry::Call(_, op) if needed.contains(&op.f)));
+    Some(recipe.with_calls(calls, &observed.case))
 }
 
 /// Nothing if no experiment is possible, because no fault would be removed or none would be left.

@@ -11,6 +11,7 @@ use crate::shrink::{Listener, ShrinkBudget, Shrinker};
 use crate::state::journal::Journal;
 use harness_store::RunDir;
 use std::collections::BTreeSet;
+use std::sync::atomic::Ordering;
 use std::sync::mpsc;
 use std::thread::ScopedJoinHandle;
 use std::time::{Duration, Instant};
@@ -47,6 +48,7 @@ impl Task {
 
 struct Running<'scope> {
     task: Task,
+    number: usize,
     symptom: Symptom,
     thread: ScopedJoinHandle<'scope, ()>,
 }
@@ -74,12 +76,12 @@ impl Search<'_> {
                 match self.next_task(&running, &begun) {
                     Some((task, finding)) => {
                         begun.insert((task, finding.number));
-                        let symptom = finding.symptom.clone();
+                        let (number, symptom) = (finding.number, finding.symptom.clone());
                         let thread = scope.spawn(move || match task {
                             Task::Compare => self.compare_later(&finding),
                             Task::Continue | Task::Minimize => self.minimize_finding(&finding),
                         });
-                        running.push(Running { task, symptom, thread });
+                        running.push(Running { task, number, symptom, thread });
                     }
                     None if may_come || !running.is_empty() => std::thread::sleep(POLL),
                     None => return,
@@ -89,7 +91,8 @@ impl Search<'_> {
     }
 
     fn reserve_time(&self, tasks: &[Task]) {
-        let Some(deadline) = self.runner.deadline else { return };
+        let is_calibrated = self.is_calibrated.load(Ordering::Relaxed);
+        let Some(deadline) = self.runner.deadline.filter(|_| is_calibrated) else { return };
         let (elapsed, left) = (self.began.elapsed(), deadline - Instant::now());
         let run_time = self.runner.capacity.mean_run_time();
         self.runner.capacity.suspend_cases(needs_all_slots(tasks, elapsed, left, run_time));
@@ -102,9 +105,20 @@ impl Search<'_> {
     ) -> Option<(Task, Finding)> {
         (running.len() < SHRINKERS_MAX).then_some(())?;
         let journal = self.journal();
-        let waiting = journal.findings.iter().filter(|it| journal.awaits_minimization(it));
+        // A list of calls needs none of the times that the calibration measures.
+        let can_begin = |it: &Finding| {
+            self.is_calibrated.load(Ordering::Relaxed)
+                || journal.knowledge.profile.is_some() && !it.sent_operations.is_empty()
+        };
+        let waiting =
+            journal.findings.iter().filter(|it| journal.awaits_minimization(it) && can_begin(it));
         let is_due = |(task, finding): &(Task, &Finding)| {
-            let mut alike = running.iter().filter(|it| it.symptom.is_like(&finding.symptom));
+            let may_explain = |it: &&Running<'_>| {
+                let other = journal.findings.iter().find(|other| other.number == it.number);
+                let mut needed = other.into_iter().flat_map(|other| &other.needed_operation);
+                it.symptom.is_like(&finding.symptom) && needed.all(|it| finding.may_need(it))
+            };
+            let mut alike = running.iter().filter(may_explain);
             !begun.contains(&(*task, finding.number))
                 && alike.all(|it| *task == Task::Compare && it.task == Task::Compare)
         };

@@ -30,11 +30,12 @@ use harness_config::terminal::output::tell;
 use harness_config::terminal::progress::Progress;
 use harness_config::terminal::screen::harmless_sentence;
 use harness_run::executor::outcome::CaseOutcome;
+use harness_run::trial::events;
 use harness_run::trial::simulated::keep;
 use harness_store::RunDir;
 use policy::Policy;
 use std::path::Path;
-use std::sync::atomic::{AtomicU32, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 use std::sync::mpsc::{self, RecvTimeoutError, Sender};
 use std::sync::{Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::{Duration, Instant};
@@ -99,6 +100,7 @@ impl Hunt<'_> {
             journal: Mutex::new(journal),
             began: Instant::now(),
             comparisons: Mutex::default(),
+            is_calibrated: AtomicBool::new(false),
             failures_in_a_row: AtomicU32::new(0),
             failure: OnceLock::new(),
         };
@@ -151,6 +153,7 @@ struct Search<'a> {
     /// The time and the repetitions of the hunts that this one resumes.
     before: (u64, u64),
     comparisons: Mutex<comparison::Comparisons>,
+    is_calibrated: AtomicBool,
     failures_in_a_row: AtomicU32,
     failure: OnceLock<Failure>,
 }
@@ -169,15 +172,18 @@ impl Search<'_> {
     fn run(&self) {
         self.recover_runs();
         std::thread::scope(|scope| {
-            let mut threads = match self.calibrate(scope) {
-                Ok(opening) => opening,
-                Err(failure) => return self.fail(failure),
-            };
-            threads.extend([scope.spawn(|| self.recheck_known()), scope.spawn(|| self.search())]);
-            if self.policy.follows_up_failures() {
-                self.minimize_findings(&|| {
-                    !threads.iter().all(std::thread::ScopedJoinHandle::is_finished)
+            let search = scope.spawn(|| {
+                std::thread::scope(|scope| match self.calibrate(scope) {
+                    Ok(()) => {
+                        self.is_calibrated.store(true, Ordering::Relaxed);
+                        scope.spawn(|| self.recheck_known());
+                        self.search();
+                    }
+                    Err(failure) => self.fail(failure),
                 });
+            });
+            if self.policy.follows_up_failures() {
+                self.minimize_findings(&|| !search.is_finished());
             }
         });
     }
@@ -339,6 +345,7 @@ impl Search<'_> {
         if self.policy.has_run_directories() {
             journal.knowledge.free_bytes = self.runner.free_bytes_per_run();
         }
+        journal.knowledge.differences = journal.known_differences();
         journal.knowledge.work_list.shard = Some(journal.subject.shard);
         let Proposal { mut case, row } =
             self.hunt.strategy.propose(seed, &mut journal.knowledge, &known)?;
@@ -439,6 +446,9 @@ impl Search<'_> {
                 Reason::CrashStates,
                 &format!("some crash states have no verdict: {why}"),
             );
+        }
+        if let Some(path) = &observed.events.shared_socket {
+            journal.add_limit(Reason::EnvironmentLimit, &events::describe_shared_socket(path));
         }
         for text in &observed.events.setup_warnings {
             journal.add_warning(observed.warnings.code_of(text), text);

@@ -42,6 +42,7 @@ impl Search<'_> {
                 // Earlier releases marked no entry as unfinished, but those lack a rate.
                 finding.is_minimized = entry.rate.failed > 0 && !entry.unfinished;
                 (finding.rate, finding.needed_events) = (entry.rate, entry.needs_events.clone());
+                finding.needed_operation.clone_from(&entry.needs_operation);
                 finding.caused_by = entry.caused_by.clone().or(finding.caused_by.take());
                 (finding.scenario, finding.known) =
                     (entry.scenario.clone(), Some(entry.name.clone()));

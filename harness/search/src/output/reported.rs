@@ -24,6 +24,7 @@ const FINDINGS: &str = "findings";
 const FOUND_WITH_MAX: usize = 4;
 
 const TITLED_FAULTS_MAX: usize = 3;
+const SHOWN_CALLS_MAX: usize = 20;
 pub(crate) const SHOWN_LINES_MAX: usize = 5;
 
 #[derive(Serialize)]
@@ -68,6 +69,10 @@ impl Finding {
         }
         let rounds = (self.rounds > 1).then(|| format!(" in each of {} rounds", self.rounds));
         let faults = count(self.faults as u64, "fault") + &rounds.unwrap_or_default();
+        let faults = match self.calls.len() {
+            0 => faults,
+            steps => count(steps as u64, "step"),
+        };
         let state = if self.is_minimized { "minimized to" } else { "not fully minimized, with" };
         let size = self.operations.map(|it| format!(", with {}", count(it as u64, "operation")));
         match self.rate.runs {
@@ -95,6 +100,9 @@ impl Finding {
         let causes = causes.describe();
         match &self.needed_events[..] {
             _ if self.is_unfinished() => format!("Suspected causes, not proven yet: {causes}."),
+            [] if let Some(operation) = &self.needed_operation => {
+                format!("It needs the operation {operation}. Other causes: {causes}.")
+            }
             [] => format!("Causes: {causes}."),
             events => format!("Causes: {causes}, with a fault {}.", events.join(" and ")),
         }
@@ -125,6 +133,7 @@ impl Finding {
         for fault in self.causes.iter().map(Cause::describe) {
             faults.extend((!faults.contains(&fault)).then_some(fault));
         }
+        faults.splice(0..0, self.needed_operation.clone());
         let is_known =
             self.is_minimized && (self.rate.failed > 0 || self.replays) || faults.len() <= 1;
         (is_known && !self.scenario.is_empty()).then(|| match &faults[..] {
@@ -136,6 +145,12 @@ impl Finding {
 
     /// Its steps for a reader. One with JSON has its parameters in words in its comment.
     fn steps_in_words(&self) -> Vec<String> {
+        if !self.calls.is_empty() {
+            let earlier = self.calls.len().saturating_sub(SHOWN_CALLS_MAX);
+            let omitted = (earlier > 0).then(|| format!("# after {earlier} earlier steps"));
+            let shown = self.calls[earlier..].iter().map(|it| harmless_sentence(it));
+            return omitted.into_iter().chain(shown).collect();
+        }
         let in_words = |step: &str| {
             Some(format!("{}: {}", step.split_once(" as {")?.0, step.split_once("}  # ")?.1))
         };
@@ -175,6 +190,9 @@ impl Reported {
                 .extend(other.runs().filter(|_| !other.scenario.is_empty()).cloned());
             if !other.test().is_empty() {
                 remarks.push(format!("It also occurs with: {}", other.scenario.concat()));
+                entries.push(KnownFinding::of(other, system));
+            } else if other.is_other_evidence_of(&finding) {
+                remarks.push(format!("The same operations also cause this: {}", other.sentence));
                 entries.push(KnownFinding::of(other, system));
             }
         }
@@ -343,6 +361,9 @@ impl Journal {
         {
             let faults = Vec::from_iter(entry.causes().iter().map(Cause::describe)).join(" and ");
             let why = entry.why_inactive().unwrap_or_else(|| match &entry.caused_by {
+                _ if let Some(operation) = &entry.needs_operation => {
+                    format!("is accepted only with the operation {operation}")
+                }
                 Some(causes) if !entry.needs_events.is_empty() => {
                     let events = entry.needs_events.join(" and ");
                     format!("is accepted only if {}, with a fault {events}", causes.describe())

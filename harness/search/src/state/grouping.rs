@@ -7,6 +7,7 @@ use super::journal::Journal;
 use crate::analysis::symptom::{Cause, Symptom, rarest};
 use crate::findings::finding::Finding;
 use crate::findings::known::{KnownFinding, KnownStatus, Listed};
+use crate::strategies::KnownDifference;
 use checkers_core::reason::Reason;
 use checkers_core::sorting::SharedSort;
 use nemesis::registry::SLOW_CODE;
@@ -163,7 +164,14 @@ impl Journal {
                 first.accounts_for(finding)
                     || !first.test().is_empty() && first.symptom.covers(&finding.symptom)
             };
-            match groups.iter_mut().find(|group| is_own(group[0])) {
+            let is_in = |group: &[&Finding]| {
+                let mut other_evidence =
+                    group.iter().filter(|it| it.is_other_evidence_of(group[0]));
+                is_own(group[0])
+                    || finding.is_other_evidence_of(group[0])
+                    || other_evidence.any(|it| it.accounts_for(finding))
+            };
+            match groups.iter_mut().find(|group| is_in(group)) {
                 Some(group) => group.push(finding),
                 None => groups.push(vec![finding]),
             }
@@ -241,6 +249,13 @@ impl Journal {
         entries.map(KnownFinding::causes).collect()
     }
 
+    /// Those of an entry that seems fixed have to be tested again.
+    pub(crate) fn known_differences(&self) -> Vec<KnownDifference> {
+        let listed = self.known.iter().filter(|it| it.passes == 0 || self.occurrence(it).is_some());
+        let listed = listed.filter_map(|it| KnownDifference::of(&it.entry.to_finding()));
+        listed.chain(self.new_findings().filter_map(KnownDifference::of)).collect()
+    }
+
     /// For the case with this position, one cause of each finding, without which it should not come
     /// again.
     pub(crate) fn known_causes(&self, position: u64) -> Vec<Cause> {
@@ -262,7 +277,9 @@ impl Journal {
                 && allowed.all(|it| Cause::new(it, false).exceeds(&causes).is_none());
             (cause.event.is_some() || is_fatal || position.is_multiple_of(2)).then(|| cause.clone())
         };
-        let triggers = listed.chain(found.cloned()).flat_map(|it| {
+        // Such a finding is avoided through its calls.
+        let findings = listed.chain(found.cloned()).filter(|it| KnownDifference::of(it).is_none());
+        let triggers = findings.flat_map(|it| {
             let at_any_time = it.causes_at_any_time();
             [Some(it.causes), at_any_time].map(|causes| Some((it.symptom.clone(), causes?)))
         });

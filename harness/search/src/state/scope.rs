@@ -4,6 +4,7 @@ use super::tally::Tally;
 use crate::analysis::observation::Observation;
 use crate::space::profile::Profile;
 use harness_case::TestCase;
+use harness_run::trial::view_coverage::ViewCoverage;
 use nemesis::registry;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
@@ -21,6 +22,8 @@ pub(crate) struct Scope {
     decided: BTreeSet<String>,
     /// What to add to the system file.
     additions: Vec<String>,
+    #[serde(default)]
+    views: ViewCoverage,
 }
 
 impl Scope {
@@ -28,6 +31,7 @@ impl Scope {
         if self.workloads.is_empty() {
             self.additions = additions(&observed.case);
         }
+        self.views.merge(observed.views.clone());
         self.workloads.insert(observed.case.workload.name.to_owned());
         for judgement in &observed.judgements {
             let check = &judgement.checker;
@@ -47,6 +51,7 @@ impl Scope {
         self.checks.extend(other.checks);
         self.decided.extend(other.decided);
         self.additions = other.additions;
+        self.views.merge(other.views);
     }
 
     /// Headings, each with at least one line.
@@ -55,7 +60,7 @@ impl Scope {
         tally: &Tally,
         profile: Option<&Profile>,
     ) -> Vec<(String, Vec<String>)> {
-        let Scope { workloads, checks, decided, additions } = self;
+        let Scope { workloads, checks, decided, additions, views } = self;
         let class =
             |name: &str| class_label(registry::class_of(name.split('@').next().unwrap_or(name)));
         let injected = BTreeSet::from_iter(tally.faults.keys().map(|it| class(it)));
@@ -75,6 +80,7 @@ impl Scope {
             ("faults that need a longer hunt", &(&allowed - &injected)),
             ("other faults (see --faults)", &others),
         ]);
+        untested.extend(views.gaps());
         if profile.is_some_and(|it| it.is_estimate) {
             untested.insert(0, ONLY_THE_OPENING.to_owned());
         }

@@ -14,7 +14,7 @@ use crate::space::coverage::Coverage;
 use crate::space::profile::Profile;
 use crate::strategies::corpus::Corpus;
 use grammar::{CrashKnowledge, Grammar};
-pub(crate) use grammar::{DISCOVERY, Progress, WorkList};
+pub(crate) use grammar::{DISCOVERY, KnownDifference, Progress, WorkList};
 use harness_case::{CaseDraft, TestCase};
 use harness_config::PartialSpec;
 use harness_config::exit::Failure;
@@ -66,6 +66,9 @@ pub struct Knowledge {
     /// Whether the hunt has `--corpus`.
     #[serde(skip)]
     pub(crate) uses_corpus: bool,
+    /// What the findings so far need of the operations of `[workload]`.
+    #[serde(skip)]
+    pub(crate) differences: Vec<KnownDifference>,
     /// The disk space that one case may use, if that is known.
     #[serde(skip)]
     pub(crate) free_bytes: Option<u64>,

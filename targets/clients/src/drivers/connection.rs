@@ -65,6 +65,9 @@ pub struct Connection<'a> {
     pub sql: Option<&'a super::SqlForms>,
     #[doc(hidden)]
     pub connect_commands: Option<ConnectCommands>,
+    /// Views only need to know that a call has ended, and not that it had no effect.
+    #[doc(hidden)]
+    pub compares_views: bool,
 }
 
 impl<'a> Connection<'a> {
@@ -88,6 +91,7 @@ impl<'a> Connection<'a> {
             tap: None,
             count: 1,
             value_size: None,
+            compares_views: false,
             sql: None,
             connect_commands: None,
         }

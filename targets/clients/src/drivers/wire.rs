@@ -6,7 +6,7 @@ use super::tls::Tls;
 use super::transport::{Transport, certificate_rejection, connect, secure};
 use super::typed_request::TypedRequest;
 use super::{Connection, LEADER, REMOVE, VERSION};
-use crate::answer::unreadable;
+use crate::answer::{unreadable, user_result, user_text};
 use checkers_core::history::{Datum, Op, Outcome};
 use checkers_core::ranges::RangeRequest;
 use futures_util::FutureExt;
@@ -100,6 +100,16 @@ pub(super) trait Dialect: Debug + Send + Sync + 'static {
         state: (&mut Self::Process, &mut Self::Session),
         request: &RangeRequest,
     ) -> impl Future<Output = Result<Reply, NoReply>> + Send;
+
+    /// Sends the text of an operation of `[workload]`. Gives its result, or the server's error.
+    fn send_text(
+        &self,
+        _wire: &mut Wire,
+        _text: &str,
+        _tap: Option<&Tap>,
+    ) -> impl Future<Output = Result<Result<serde_json::Value, String>, NoReply>> + Send {
+        async { Ok(Err("unsupported operation".to_owned())) }
+    }
 
     /// Asks, and waits for the answer.
     fn ask(
@@ -242,6 +252,9 @@ impl<D: Dialect> WireClient<D> {
 
     async fn perform(&mut self, me: usize, op: &Op, deadline: Instant) -> Outcome {
         let plan = Arc::clone(&self.plan);
+        if let Some(text) = user_text(plan.interface, op) {
+            return self.send_text(me, op, text, deadline).await;
+        }
         let request = TypedRequest::of(plan.interface, op).filter(|request| match request {
             TypedRequest::Plain(request) => plan.dialect.has(request),
             TypedRequest::Range(_) => !request.is_read_only(),
@@ -276,6 +289,28 @@ impl<D: Dialect> WireClient<D> {
         };
         self.wires[at] = Some((wire, session));
         request.outcome(op, reply)
+    }
+
+    async fn send_text(&mut self, me: usize, op: &Op, text: &str, deadline: Instant) -> Outcome {
+        let kept = self.wires[2 * me].take().and_then(|mut it| is_quiet(&mut it.0).then_some(it));
+        let (mut wire, session) = match kept {
+            Some(kept) => kept,
+            None => match self.open(me, deadline).await {
+                Ok(opened) => opened,
+                Err(why) => return Outcome::Fail(why.into()),
+            },
+        };
+        let sent = self.plan.dialect.send_text(&mut wire, text, self.plan.tap.as_ref());
+        let answer = match timeout_at(deadline, sent).await {
+            Err(_) => return Outcome::Info("timeout".into()),
+            Ok(Err(NoReply::Unreadable(body))) => {
+                return unreadable(self.plan.interface, op, &body);
+            }
+            Ok(Err(error)) => return Outcome::Info(error.to_string().into()),
+            Ok(Ok(answer)) => answer,
+        };
+        self.wires[2 * me] = Some((wire, session));
+        answer.map_or_else(|why| Outcome::Fail(why.into()), |result| user_result(op, &result))
     }
 
     async fn open(&mut self, me: usize, deadline: Instant) -> Result<(Wire, D::Session), String> {

@@ -4,6 +4,7 @@
 mod saved_values;
 mod start_order;
 mod validation;
+mod workload;
 
 use super::effects::Effects;
 use super::membership::Membership;
@@ -255,10 +256,10 @@ impl SystemFile {
     /// `[client]` as its driver gets it, with the requests of `[workload]`.
     pub(super) fn whole_client(&self) -> ClientConfig {
         let mut client = self.direct_client();
-        for (name, operation) in self.workload.iter().flat_map(|workload| &workload.operations) {
+        for (name, operation) in self.expanded_workload().into_iter().flat_map(|it| it.operations) {
             if let Some(request) = operation.http_operation() {
                 // A process reads few files.
-                client.default_operation(name.clone().leak(), request);
+                client.default_operation(name.leak(), request);
             }
         }
         client
@@ -362,7 +363,8 @@ impl SystemFile {
 
     /// The consistency model of its protocol.
     pub(crate) fn default_claim(&self) -> Option<&'static str> {
-        self.driver().ok()?.claim(&self.system, &self.client)
+        // An isolation level says nothing about the user's own operations.
+        self.driver().ok().filter(|_| self.workload.is_none())?.claim(&self.system, &self.client)
     }
 
     /// Whether the file itself names a delete, a scan or a batch, and not only for its watches.
@@ -428,7 +430,7 @@ impl SystemFile {
         {
             return Err("[client] functions: grant and keep-alive need each other".into());
         }
-        self.workload.iter().try_for_each(|workload| workload.check(driver))?;
+        self.check_workload(driver)?;
         targets_clients::drivers::Encoding::of(&self.client).check(self.interface()?, driver)
     }
 

@@ -61,15 +61,6 @@ impl<'a> Validation<'a> {
         self.check_effects()?;
         let mut invariants = cluster.assert.values().flatten().chain(&cluster.verify);
         invariants.try_for_each(refuse_shell_operators)?;
-        if self
-            .file
-            .workload
-            .as_ref()
-            .is_some_and(|it| it.checker.is_missing() && it.model.is_missing())
-            && cluster.verify.is_empty()
-        {
-            return Err("[workload] needs a `checker`, a `model`, or `verify` in [cluster]".into());
-        }
         leader.iter().try_for_each(|probe| self.check_leader(probe))?;
         if let Some(membership) = &self.file.membership {
             self.check_membership(membership).map_err(|error| error.within("[membership]"))?;

@@ -1,22 +1,23 @@
 //! The `custom` workload: operations of the user's own domain, chosen by their weights and checked
-//! by the user's own program.
+//! by the user's own program or by views.
 
+use crate::call_list;
 use crate::final_reads::FinalReads;
 use crate::generator::{Context, Generator, Next, Rotation, Update};
 use crate::keys::{KeyUse, Keys};
 use crate::question::Question;
-use crate::user_operations::UserOperations;
+use crate::user_operations::{UserOperations, rounds};
 use crate::workload::{Phases, Settings, SettingsError, Workload, WorkloadOption};
 use checkers_core::history::{Op, Outcome};
 use std::collections::BTreeSet;
-use targets::external::user_workload::{ANY_OPERATION, OPERATIONS_OPTION};
+use targets::external::user_workload::{ANY_OPERATION, OPERATIONS_OPTION, POOLS_OPTION};
 use targets_core::seed::{Seed, Stream};
 use targets_systems::catalogue::Interface;
 
 /// What people are told of it, and who judges it.
 pub const WORKLOAD: Workload = Workload {
     name: "custom",
-    about: "operations defined in the system file, checked by your own program",
+    about: "operations defined in the system file, checked by views or by your own program",
     // Like test commands, they mean nothing to Tribunal.
     interface: Interface::Commands,
     functions: &[ANY_OPERATION],
@@ -32,6 +33,36 @@ pub const WORKLOAD: Workload = Workload {
             default: "from the system file",
             about: "The operations, with their weights and arguments.",
         },
+        WorkloadOption {
+            name: POOLS_OPTION,
+            takes: "a JSON object",
+            default: "from the system file",
+            about: "The values of the placeholders in those arguments.",
+        },
+        WorkloadOption {
+            name: call_list::OPTION,
+            takes: "one call in each line",
+            default: "none",
+            about: "The calls that are sent one at a time, in place of random ones.",
+        },
+        WorkloadOption {
+            name: rounds::ROUNDS,
+            takes: "a number",
+            default: "6",
+            about: "Rounds of calls after the main phase, each with a comparison of views.",
+        },
+        WorkloadOption {
+            name: rounds::ACROSS,
+            takes: "kill, restart, power-off, upgrade or none, separated by commas",
+            default: "the crashes and restarts of the main phase",
+            about: "The faults across which views are compared.",
+        },
+        WorkloadOption {
+            name: rounds::IGNORE,
+            takes: "names or JSON pointers, separated by commas",
+            default: "none",
+            about: "Further fields of answers that views do not compare.",
+        },
     ],
     build,
     questions: |_| vec![Question::Own(checkers::user_checker::check)],
@@ -42,6 +73,7 @@ const RETRY_NS: u64 = 250_000_000;
 
 fn build(settings: &Settings, seed: Seed) -> Result<Phases, SettingsError> {
     settings.validate()?;
+    settings.number(rounds::ROUNDS, 1)?;
     let (operations, mut stream) = (UserOperations::of(settings)?, seed.stream("workload custom"));
     let mut for_the_end = operations.clone();
     // Stored seeds depend on these being drawn before the main phase.

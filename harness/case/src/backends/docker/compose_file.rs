@@ -2,6 +2,7 @@
 //! includes and override file. Nothing is created.
 
 use super::compose_config::{bridge_networks, is_enabled, keys, service_of};
+use crate::yaml::check_size;
 use harness_config::exit::Failure;
 use harness_config::terminal::screen::harmless_sentence;
 use std::collections::{BTreeMap, BTreeSet};
@@ -9,23 +10,10 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::time::Duration;
 use targets_core::user_input::read_settings_file;
-use yaml_rust2::parser::{Event, Parser};
 use yaml_rust2::{Yaml, YamlLoader};
 
 const ANSWERS_WITHIN: Duration = Duration::from_secs(60);
-const DEPTH_MAX: usize = 64;
-const VALUES_MAX: u64 = 200_000;
 const SERVICES_MAX: usize = 1000;
-
-#[derive(Debug, PartialEq, Eq, thiserror::Error)]
-enum SizeError {
-    #[error("it is nested more than {DEPTH_MAX} levels deep")]
-    Depth,
-    #[error("it has more than {VALUES_MAX} values, with its aliases expanded")]
-    Values,
-    #[error("it has more than {SERVICES_MAX} services")]
-    Services,
-}
 
 /// A service that keeps running after `compose up`.
 #[derive(Clone, Debug, Default)]
@@ -123,39 +111,6 @@ pub(super) fn check_file(file: &Path) -> Result<(), Failure> {
     check_size(&read_settings_file(file).map_err(|it| refuse(&it))?).map_err(|it| refuse(&it))
 }
 
-/// It stops at a syntax error, because Compose accepts more than this parser does.
-fn check_size(text: &str) -> Result<(), SizeError> {
-    let (mut parser, mut total) = (Parser::new_from_str(text), 0);
-    // The open collections, each with its anchor and the total at its start.
-    let (mut open, mut sizes) = (Vec::new(), BTreeMap::new());
-    loop {
-        match parser.next_token() {
-            Ok((Event::SequenceStart(anchor, _) | Event::MappingStart(anchor, _), _)) => {
-                open.push((anchor, total));
-                total += 1;
-            }
-            Ok((Event::SequenceEnd | Event::MappingEnd, _)) => {
-                sizes.extend(open.pop().map(|(anchor, start)| (anchor, total - start)));
-            }
-            Ok((Event::Alias(anchor), _)) => total += sizes.get(&anchor).unwrap_or(&1),
-            Ok((Event::Scalar(text, _, anchor, _), _)) => {
-                // A long text takes the memory of many values.
-                let size = 1 + text.len() as u64 / 64;
-                sizes.insert(anchor, size);
-                total += size;
-            }
-            Ok((Event::StreamEnd, _)) | Err(_) => return Ok(()),
-            Ok(_) => {}
-        }
-        if open.len() > DEPTH_MAX {
-            return Err(SizeError::Depth);
-        }
-        if total > VALUES_MAX {
-            return Err(SizeError::Values);
-        }
-    }
-}
-
 /// The file as Compose resolves it. Inactive profiles may need files that are missing, so they are
 /// resolved only to find one of the `nodes`.
 pub(super) fn read_config(
@@ -195,7 +150,10 @@ pub(super) fn read_config(
         let documents = YamlLoader::load_from_str(&text).map_err(|error| invalid(&error));
         let config = documents?.pop().ok_or_else(|| invalid(&"it printed nothing"))?;
         match keys(&config["services"]).len() > SERVICES_MAX {
-            true => Err(Failure::Usage(format!("{}: {}", file.display(), SizeError::Services))),
+            true => Err(Failure::Usage(format!(
+                "{}: it has more than {SERVICES_MAX} services",
+                file.display()
+            ))),
             false => Ok(config),
         }
     };
@@ -243,19 +201,4 @@ pub(super) fn program() -> Option<Vec<&'static str>> {
         command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null());
         command.status().is_ok_and(|status| status.success())
     })
-}
-
-#[cfg(test)]
-mod tests {
-    use super::{SizeError, check_size};
-
-    #[test]
-    fn a_file_that_would_exhaust_memory_or_the_stack_is_refused() {
-        let level = |n: u32| format!("x{n}: &a{n} [{}]\n", format!("*a{}, ", n - 1).repeat(10));
-        let aliases =
-            |levels| "x0: &a0 [x]\n".to_owned() + &String::from_iter((1..levels).map(level));
-        assert_eq!(check_size(&aliases(4)), Ok(()));
-        assert_eq!(check_size(&aliases(30)), Err(SizeError::Values));
-        assert_eq!(check_size(&"- ".repeat(200_000)), Err(SizeError::Depth));
-    }
 }

@@ -18,7 +18,9 @@ pub(super) fn liveness(run: &Run<'_>) -> Option<CheckResult> {
 
 pub(super) fn progress(run: &Run<'_>) -> Option<CheckResult> {
     // Test commands run for as long as they like.
-    let case = run.case.filter(|it| !it.workload.properties().runs_test_commands)?;
+    let case = run
+        .case
+        .filter(|it| !it.workload.properties().runs_test_commands && !it.has_listed_calls())?;
     let deadline =
         run.settings.recover_within.filter(|_| stopped_by_damage(case, run.history).is_empty());
     let recovery_ms = deadline.map(|time| time.as_millis() as u64);
@@ -28,7 +30,8 @@ pub(super) fn progress(run: &Run<'_>) -> Option<CheckResult> {
         // A scenario may end long before `--time`, as those of hunts do.
         main_ms = main_ms.min(length(Timeline::of(run.history).main) / 1_000_000);
     }
-    let generated = u64::from(rate_per_s) * main_ms / 1000;
+    // Random arguments make any share of the calls fail.
+    let generated = if case.compares_views() { 0 } else { u64::from(rate_per_s) * main_ms / 1000 };
     let planned = case.operations.as_ref().map_or(generated, |script| script.len() as u64);
     let check = if case.workload.properties().has_lasting_conflicts {
         progress::check_with_conflicts

@@ -105,6 +105,11 @@ pub(super) fn model_program(run: &Run<'_>) -> Option<CheckResult> {
     )
 }
 
+pub(super) fn views(run: &Run<'_>) -> Option<CheckResult> {
+    let result = || checkers_core::views::check(run.claims.target, run.history);
+    run.case?.compares_views().then(|| run.of_answers(result()))
+}
+
 pub(super) fn durability(run: &Run<'_>) -> Option<CheckResult> {
     let mut result = run.final_state.as_ref()?.durability(run.claims.target, run.history);
     if run.case.is_some_and(|case| !has_tested_syncing(case, run.history)) {

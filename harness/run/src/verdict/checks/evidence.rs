@@ -12,6 +12,15 @@ use checkers_core::verdict::Judgement;
 use workloads::user_operations::UserOperations;
 
 pub(super) fn vacuity(run: &Run<'_>) -> Option<CheckResult> {
+    // Random arguments make many calls fail, so the views decide whether enough was tested. A list
+    // of calls has no main phase.
+    if run.case.is_some_and(|it| it.compares_views() || it.has_listed_calls()) {
+        let FaultCoverage { requested, observed, reasons, .. } =
+            run.faults.clone().unwrap_or_default();
+        return Some(
+            vacuity::check_only_faults(run.history, (requested, observed), reasons).into(),
+        );
+    }
     let result = judge_vacuity(run.history, run.claims, run.faults.clone());
     Some(if run.claims.workload.functions.is_empty() {
         result.into()

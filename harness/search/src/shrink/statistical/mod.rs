@@ -3,6 +3,7 @@
 //! remove most, and each of them runs once.
 
 mod aiming;
+mod calls;
 mod oracle;
 mod reliability;
 mod steps;
@@ -109,7 +110,9 @@ impl<'a> Shrinker<'a> {
 
     /// Runs the passes that the case allows, and says whether they have all finished.
     pub fn run(&mut self) -> bool {
-        let passes: &[fn(&mut Self)] = if self.recipe.is_rewound() {
+        let passes: &[fn(&mut Self)] = if self.reproduce_with_calls() {
+            &[Self::minimize_calls, Self::extend_measurement]
+        } else if self.recipe.is_rewound() {
             &[
                 Self::turn_into_steps,
                 Self::weaken_steps,
@@ -254,7 +257,7 @@ impl Judge<'_> {
             !symptom.covers(it) && !symptom.is_repeated_by(it) && !it.is_ambiguous()
         };
         // A shortened wait or a script may cause what a whole run would not have.
-        let is_whole_run = !is_quick && !is_scripted;
+        let is_whole_run = !is_quick && !is_scripted && !observed.case.has_listed_calls();
         for other in
             symptoms.iter().filter(is_other).filter(|it| is_whole_run || it.crash.is_some())
         {

@@ -134,7 +134,7 @@ impl Shrinker<'_> {
     }
 
     /// Runs that had no part in choosing the recipe. It has had so many of them before.
-    fn measure_batch(
+    pub(super) fn measure_batch(
         &mut self,
         recipe: &Recipe,
         earlier: usize,

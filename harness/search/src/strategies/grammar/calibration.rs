@@ -29,6 +29,7 @@ impl Grammar {
         let mut draft = self.base.clone();
         draft.spec.rate = draft.spec.rate.or(Some(self.scaled(200)));
         self.set_steps(&mut draft.spec, steps, &self.roster, FAILOVER_MS_MAX);
+        self.shorten_views(&mut draft.spec);
         draft
     }
 

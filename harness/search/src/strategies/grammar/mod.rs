@@ -22,6 +22,7 @@ mod sweep;
 #[cfg(test)]
 mod tests;
 mod upgrades;
+mod views;
 mod weak_moments;
 mod witness;
 mod work_list;
@@ -29,6 +30,7 @@ mod writer;
 
 pub(crate) use recording::CrashKnowledge;
 pub(crate) use rows::DISCOVERY;
+pub(crate) use views::KnownDifference;
 pub(crate) use work_list::{Progress, WorkList};
 
 use super::{CountRun, Knowledge, Measure, Proposal, Strategy};
@@ -55,6 +57,7 @@ use targets_core::seed::Seed;
 use targets_systems::catalogue::Interface;
 use witness::{Configuration, Witness};
 use work_list::Assignment;
+use workloads::user_operations::rounds::ROUNDS;
 use writer::Writer;
 
 /// What `--time` leaves beyond the steps. It ends a case whose steps wait for a leader in vain.
@@ -72,6 +75,7 @@ pub(super) struct Grammar {
     base: CaseDraft,
     roster: Roster,
     has_replicas: bool,
+    compares_views: bool,
     is_simulated: bool,
     admission: Admission,
     /// The user's `--faults`, `--run-time` and `--crash-states`.
@@ -106,6 +110,7 @@ impl Grammar {
                 && (row.form != Form::Upgrade || !case.roster().upgradable.is_empty())
                 && (row.form != Form::Resizing || case.roster().spare_members.is_some())
                 && (row.form != Form::Procedure || !case.roster().procedures.is_empty())
+                && (row.form != Form::Views || case.compares_views())
                 && (row.form != Form::Contention || case.workload.interface == Interface::Txn)
         };
         // Final reads that are repeated until the nodes agree need no fixed wait before them.
@@ -124,6 +129,7 @@ impl Grammar {
             uses_events: true,
             roster: case.roster(),
             has_replicas: shares::has_replicas(case),
+            compares_views: case.compares_views(),
             is_simulated: case.is_simulated(),
             admission: Admission::new(base, case, given)?,
             faults,
@@ -136,6 +142,12 @@ impl Grammar {
 
     fn has_form(&self, form: Form) -> bool {
         self.rows.iter().any(|row| row.form == form)
+    }
+
+    fn shorten_views(&self, spec: &mut CaseSpec) {
+        if self.compares_views {
+            settings::set_unless_given(spec, ROUNDS, views::ROUNDS_AFTER_FAULTS);
+        }
     }
 
     fn set_steps(
@@ -165,7 +177,15 @@ impl Grammar {
         mut avoided: &[Cause],
     ) -> Option<Result<TestCase, Failure>> {
         let Knowledge {
-            profile, coverage, crash_states, corpus, rows, free_bytes, work_list, ..
+            profile,
+            coverage,
+            crash_states,
+            corpus,
+            rows,
+            free_bytes,
+            work_list,
+            differences,
+            ..
         } = knowledge;
         let profile = profile.as_ref().expect("calibration comes first");
         let mut picker = Picker::new(seed.stream("grammar"), row.form == Form::UniformSteps);
@@ -293,6 +313,7 @@ impl Grammar {
                 }
             }
             Form::Mutation => mutate(&mut writer, parent?, row)?,
+            Form::Views => writer.write_views(&case, &mut draft.spec)?,
             Form::Contention => {
                 // A short hunt must not consist of cases without faults.
                 rows.has_begun().then_some(())?;
@@ -322,7 +343,16 @@ impl Grammar {
             spare_setup(&mut draft.spec, &case);
         }
         draft.spec.seed = Some(seed.0);
-        let case = self.admission.admit_within(draft, *free_bytes);
+        self.shorten_views(&mut draft.spec);
+        // The other operations may need one that is avoided. A few cases avoid nothing.
+        let (mut avoiding, stream) = (draft.clone(), &mut seed.stream("differences"));
+        let avoids = !differences.is_empty() && stream.below(10) > 0;
+        let avoiding = avoids.then(|| {
+            views::avoid(differences, &mut avoiding.spec, stream);
+            self.admission.admit_within(avoiding, *free_bytes).ok()
+        });
+        let case =
+            avoiding.flatten().map_or_else(|| self.admission.admit_within(draft, *free_bytes), Ok);
         work_list.discoveries += usize::from(assignment.is_discovery);
         work_list.recordings += usize::from(row.form == Form::Recording);
         match &case {

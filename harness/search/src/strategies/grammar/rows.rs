@@ -47,6 +47,8 @@ pub(super) enum Form {
     UniformSteps,
     /// Its faults are added to a scenario of the corpus.
     Mutation,
+    /// Rounds of single calls, with a comparison of views after each.
+    Views,
     /// Transactions without faults.
     Contention,
     /// A run without faults, whose crash states are then recovered one by one.
@@ -139,6 +141,7 @@ pub(super) const ROWS: &[Row] = &[
     row(DISCOVERY, [2, 1], &[]).under(STEADY, &[Data::Growing, Data::Growing, Data::Bulk])
         .in_form(Form::Discovery),
     row("work-list", [20, 8], &[]).in_form(Form::Sweep),
+    row("views", [300, 300], &[]).under(STEADY, &[Data::Hot]).in_form(Form::Views),
     row("upgrades", [30, 40], &[]).under(STEADY, &[]).in_form(Form::Upgrade),
     row("members", [30, 40], &[]).under(STEADY, &[]).in_form(Form::Resizing),
     row("procedures", [15, 20], &[]).under(STEADY, &[]).in_form(Form::Procedure),

@@ -194,7 +194,7 @@ fn draw_data(
     }
 }
 
-fn set_unless_given(spec: &mut CaseSpec, name: &str, value: &str) {
+pub(super) fn set_unless_given(spec: &mut CaseSpec, name: &str, value: &str) {
     if spec.options.iter().all(|it| it.split('=').next() != Some(name)) {
         spec.options.push(format!("{name}={value}"));
     }

@@ -314,11 +314,13 @@ impl<'a> Writer<'a> {
         self.previous_end_ms.saturating_sub(self.now_ms)
     }
 
+    pub(super) fn is_avoided(&self, step: &StepKind) -> bool {
+        Cause::expected_of(step, &self.roster).is_some_and(|it| it.includes_any(self.avoided))
+    }
+
     /// Nothing if the step may not follow. It heals first if the step is allowed only then.
     pub(super) fn admit(&mut self, step: &StepKind) -> Option<()> {
-        let is_avoided =
-            Cause::expected_of(step, &self.roster).is_some_and(|it| it.includes_any(self.avoided));
-        (!is_avoided && step.is_valid(&self.roster)).then_some(())?;
+        (!self.is_avoided(step) && step.is_valid(&self.roster)).then_some(())?;
         match self.admission.admit(step, &self.roster) {
             Err(Refusal::UntilHealed) => {
                 self.heal(true);

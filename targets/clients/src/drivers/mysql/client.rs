@@ -3,7 +3,7 @@
 use super::super::address::NodeUrl;
 use super::super::connection::lacks_statement;
 use super::super::sql::replacements::Replacements;
-use super::super::sql::statements::Sql;
+use super::super::sql::statements::{Sql, is_one_statement};
 use super::super::sql::transaction::Variety;
 use super::super::tls::Tls;
 use super::super::typed_request::TypedRequest;
@@ -12,7 +12,7 @@ use super::super::{ConfigError, Connection, LEADER, VERSION};
 use super::PORT;
 use super::errors::SqlError;
 use super::session::Session;
-use crate::answer::unreadable;
+use crate::answer::{unreadable, user_result, user_text};
 use crate::description::{Isolation, without_password};
 use crate::seat::Seat;
 use checkers_core::history::{Datum, Op, Outcome};
@@ -72,6 +72,7 @@ struct Plan {
     base: OptsBuilder,
     book: AddressBook,
     tap: Option<Tap>,
+    compares_views: bool,
 }
 
 pub(super) fn clients(connection: &Connection<'_>) -> Result<Vec<AnyClient>, ConfigError> {
@@ -90,6 +91,7 @@ pub(super) fn clients(connection: &Connection<'_>) -> Result<Vec<AnyClient>, Con
             Sql::new(&super::session::DIALECT, Replacements::of(client)),
             connection.sql,
         ),
+        compares_views: connection.compares_views,
         interface,
         isolation: client.get("isolation").unwrap_or_default(),
         template,
@@ -114,7 +116,8 @@ struct MysqlClient {
 impl Client for MysqlClient {
     async fn invoke(&mut self, node: NodeId, op: &Op) -> Outcome {
         let (node, deadline) = (usize::from(node.0), Instant::now() + self.options.op_timeout);
-        let needs_tables = ![LEADER, VERSION].contains(&op.f);
+        let text = user_text(self.plan.interface, op);
+        let needs_tables = ![LEADER, VERSION].contains(&op.f) && text.is_none();
         let mut session = match timeout_at(deadline, self.connected(node, needs_tables)).await {
             Ok(Ok(session)) => session,
             Ok(Err(why)) => return Outcome::Fail(why.into()),
@@ -139,6 +142,11 @@ impl Client for MysqlClient {
             };
             self.sessions[node] = Some(session);
             return Outcome::Ok(if is_primary { Datum::Int(0) } else { Datum::Nil });
+        }
+        if let Some(text) = text {
+            let answer = timeout_at(deadline, session.named_rows(text)).await;
+            let answer = answer.unwrap_or(Err(SqlError::Timeout));
+            return self.conclude_text((node, session), (op, text), answer);
         }
         let Some(request) = TypedRequest::of(self.plan.interface, op) else {
             return Outcome::Fail("unsupported operation".into());
@@ -180,6 +188,36 @@ impl Client for MysqlClient {
 }
 
 impl MysqlClient {
+    /// The outcome of the statements of an operation of `[workload]`, which commit by themselves.
+    fn conclude_text(
+        &mut self,
+        (node, session): (usize, Session),
+        (op, text): (&Op, &str),
+        answer: Result<serde_json::Value, SqlError>,
+    ) -> Outcome {
+        if let Some(tap) = &self.plan.tap {
+            let heard = answer.as_ref().map_or_else(ToString::to_string, ToString::to_string);
+            tap.note(text.to_owned(), heard);
+        }
+        // An earlier statement of several may have committed, or have opened a transaction.
+        let is_rejected =
+            answer.as_ref().is_err_and(SqlError::rejects_statement) && is_one_statement(text);
+        // The end of a session rolls back a transaction that the statements have left open.
+        if is_rejected || answer.is_ok() && !session.is_in_transaction() {
+            self.sessions[node] = Some(session);
+        }
+        match answer {
+            Ok(rows) => user_result(op, &rows),
+            Err(error) if is_rejected => Outcome::Fail(error.to_string().into()),
+            Err(error @ (SqlError::Server { .. } | SqlError::Statement { .. }))
+                if self.plan.compares_views =>
+            {
+                Outcome::Fail(error.to_string().into())
+            }
+            Err(error) => Outcome::Info(error.to_string().into()),
+        }
+    }
+
     /// Whatever goes wrong here, no operation has been sent yet.
     async fn connected(&mut self, node: usize, needs_tables: bool) -> Result<Session, String> {
         if let Some(session) = self.sessions[node].take() {

@@ -26,6 +26,9 @@ const UNSUPPORTED_ISOLATION: u16 = 8048;
 pub(super) enum SqlError {
     #[error("{message:.200} ({code})")]
     Server { code: u16, message: String },
+    /// An error about the data, the constraints or the syntax of a user's statement.
+    #[error("{message:.200} ({code})")]
+    Statement { code: u16, message: String },
     #[error("{0:.200}")]
     Connection(String),
     #[error(
@@ -44,6 +47,23 @@ pub(super) enum SqlError {
 impl SqlError {
     pub(super) fn is_definite(&self) -> bool {
         matches!(self, Self::Server { code, .. } if DEFINITE.contains(code))
+    }
+
+    /// The error of a user's statement. Its SQLSTATE class says whether that is at fault.
+    pub(super) fn of_statement(error: Error) -> Self {
+        match error {
+            Error::Server(it)
+                if ["21", "22", "23", "42"].iter().any(|c| it.state.starts_with(c)) =>
+            {
+                Self::Statement { code: it.code, message: it.message }
+            }
+            other => other.into(),
+        }
+    }
+
+    /// Whether a statement that commits by itself has failed as a whole.
+    pub(super) fn rejects_statement(&self) -> bool {
+        self.is_definite() || matches!(self, Self::Statement { .. })
     }
 
     /// The error of an operation whose session could not be opened.

@@ -4,6 +4,7 @@ use super::super::sql::statements::{self, Dialect, Sql, Statement};
 use super::super::sql::transaction::{ErrorKind, Statements, Variety};
 use super::super::typed_request::TypedRequest;
 use super::errors::SqlError;
+use crate::answer::text_of_bytes;
 use crate::description::Isolation;
 use futures_util::FutureExt;
 use mysql_async::consts::StatusFlags;
@@ -19,6 +20,9 @@ const NO_TABLE: u16 = 1146;
 
 /// No statement returns so many rows.
 const ROWS_MAX: usize = 1000;
+
+/// The limit for the statements of `[workload]`.
+const ANSWER_BYTES_MAX: usize = 16 << 20;
 
 /// The table of keys is the last, so a client that finds it also finds the balances.
 const SCHEMA: [&str; 3] = [
@@ -132,7 +136,7 @@ impl Session {
     }
 
     /// What the server said with its last response.
-    fn is_in_transaction(&self) -> bool {
+    pub(super) fn is_in_transaction(&self) -> bool {
         let status = self.connection.last_ok_packet().map(mysql_async::OkPacket::status_flags);
         status.is_some_and(|flags| flags.contains(StatusFlags::SERVER_STATUS_IN_TRANS))
     }
@@ -217,6 +221,30 @@ impl Session {
             self.query(&sql.text(Statement::WriteBalance { account, balance })).await?;
         }
         Ok(Reply::Done)
+    }
+
+    /// The rows that these statements return, each as an object.
+    pub(super) async fn named_rows(&mut self, text: &str) -> Result<serde_json::Value, SqlError> {
+        let mut result = self.connection.query_iter(text).await.map_err(SqlError::of_statement)?;
+        let (mut rows, mut bytes) = (Vec::new(), 0);
+        while !result.is_empty() {
+            while let Some(row) = result.next().await.map_err(SqlError::of_statement)? {
+                let columns = row.columns_ref().iter().enumerate().map(|(at, column)| {
+                    let text = match row.as_ref(at) {
+                        Some(mysql_async::Value::Bytes(it)) => Some(text_of_bytes(it)),
+                        _ => None,
+                    };
+                    bytes += column.name_ref().len() + text.as_ref().map_or(1, String::len);
+                    (column.name_str(), text)
+                });
+                rows.push(statements::named_row(columns));
+                if bytes > ANSWER_BYTES_MAX {
+                    return Err(SqlError::Connection("the response is too long".to_owned()));
+                }
+            }
+        }
+        result.drop_result().await?;
+        Ok(rows.into())
     }
 
     async fn query(&mut self, statement: &str) -> Result<Vec<Row>, SqlError> {

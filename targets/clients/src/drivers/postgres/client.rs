@@ -6,7 +6,7 @@
 
 use super::super::connection::lacks_statement;
 use super::super::sql::replacements::Replacements;
-use super::super::sql::statements::Sql;
+use super::super::sql::statements::{Sql, is_one_statement};
 use super::super::sql::transaction::Variety;
 use super::super::tls::Tls;
 use super::super::transport::connect;
@@ -18,6 +18,7 @@ use super::errors::Refusal;
 use super::schema::NO_TABLE;
 use super::session::{Progress, Session, spoken};
 use super::stream::negotiate;
+use crate::answer::{user_result, user_text};
 use crate::description::Isolation;
 use checkers_core::history::{Datum, Op, Outcome};
 use std::sync::Arc;
@@ -40,6 +41,7 @@ struct Plan {
     book: AddressBook,
     tls: Option<Tls>,
     tap: Option<Tap>,
+    compares_views: bool,
 }
 
 /// The clients of a run.
@@ -58,6 +60,7 @@ pub(super) fn clients(
             Sql::new(&super::session::DIALECT, Replacements::of(client)),
             connection.sql,
         ),
+        compares_views: connection.compares_views,
         interface,
         isolation,
         template,
@@ -93,6 +96,9 @@ impl Client for PostgresClient {
                 .remove(node, op.key)
                 .await
                 .map_or_else(|why| Outcome::Info(why.into()), Outcome::Ok);
+        }
+        if let Some(text) = user_text(self.plan.interface, op) {
+            return self.send_text(node, op, text).await;
         }
         let Some(request) = TypedRequest::of(self.plan.interface, op) else {
             return Outcome::Fail("unsupported operation".into());
@@ -151,6 +157,36 @@ fn outcome(request: &TypedRequest, progress: Progress, refusal: &Refusal) -> Out
 }
 
 impl PostgresClient {
+    /// The statements of an operation of `[workload]`, which commit by themselves.
+    async fn send_text(&mut self, node: NodeId, op: &Op, text: &str) -> Outcome {
+        let deadline = Instant::now() + self.options.op_timeout;
+        let session = match self.connected(node, deadline, false).await {
+            Ok(session) => session,
+            Err(why) => return Outcome::Fail(why.into()),
+        };
+        let Ok(answer) = timeout_at(deadline, session.named_rows(text)).await else {
+            return Outcome::Info("timeout".into());
+        };
+        if let Some(tap) = &self.plan.tap {
+            let heard = answer.as_ref().map_or_else(ToString::to_string, ToString::to_string);
+            tap.note(text.to_owned(), heard);
+        }
+        // An earlier statement of several may have committed, or have opened a transaction.
+        let is_rejected =
+            answer.as_ref().is_err_and(Refusal::is_definite) && is_one_statement(text);
+        // The end of a session rolls back a transaction that the statements have left open.
+        if is_rejected || answer.is_ok() && !session.is_in_transaction() {
+            self.sessions[usize::from(node.0)] = Some(session);
+        }
+        match answer {
+            Ok(rows) => user_result(op, &rows),
+            Err(refusal) if is_rejected || self.plan.compares_views && refusal.code.is_some() => {
+                Outcome::Fail(refusal.to_string().into())
+            }
+            Err(refusal) => Outcome::Info(refusal.to_string().into()),
+        }
+    }
+
     async fn remove(&mut self, node: NodeId, key: Option<i64>) -> Result<Datum, String> {
         let deadline = Instant::now() + self.options.op_timeout;
         let session = self.connected(node, deadline, false).await?;

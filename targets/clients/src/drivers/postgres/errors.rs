@@ -51,7 +51,7 @@ const LOGIN_IN_VAIN_TEXTS: [&str; 3] = [NO_POSTGRES, "authentication failed", "n
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{text}")]
 pub(super) struct Refusal {
-    code: Option<String>,
+    pub(super) code: Option<String>,
     text: String,
 }
 

@@ -6,7 +6,7 @@
 //! server's session: every transaction names its isolation level and its settings, and no statement
 //! is prepared.
 
-use super::super::sql::statements::{Dialect, Sql, Statement, range_reply};
+use super::super::sql::statements::{Dialect, Sql, Statement, named_row, range_reply};
 use super::super::sql::transaction::{ErrorKind, Statements, Variety};
 use super::super::transport::Transport;
 use super::super::typed_request::TypedRequest;
@@ -22,7 +22,7 @@ use targets_core::interfaces::txn::{Micro, TxnRequest};
 use targets_core::interfaces::{Reply, Request, Value};
 use tokio::task::JoinHandle;
 use tokio_postgres::error::{DbError, Severity};
-use tokio_postgres::{Client, NoTls};
+use tokio_postgres::{Client, NoTls, SimpleQueryMessage};
 
 /// Set in every transaction, unless the server lacks a setting or the user may not change it.
 const TRANSACTION_SETTINGS: [&str; 4] = [
@@ -163,6 +163,23 @@ impl Session {
     pub(super) async fn version(&self) -> Result<String, Refusal> {
         self.reception.renew();
         self.query("SELECT split_part(version(), ' on ', 1)").await?.text()
+    }
+
+    /// The rows that these statements return, each as an object.
+    pub(super) async fn named_rows(&self, statements: &str) -> Result<serde_json::Value, Refusal> {
+        self.reception.renew();
+        let rows = self.client.simple_query(statements).await?.into_iter().filter_map(|message| {
+            let SimpleQueryMessage::Row(row) = message else { return None };
+            let columns = row.columns().iter().enumerate();
+            Some(named_row(
+                columns.map(|(at, column)| (column.name(), row.try_get(at).ok().flatten())),
+            ))
+        });
+        Ok(rows.collect())
+    }
+
+    pub(super) fn is_in_transaction(&self) -> bool {
+        self.reception.is_in_transaction()
     }
 
     /// Ends a transaction that has failed.

@@ -7,15 +7,18 @@
 //! Bounded in length and in depth, which is why no library reads it: those that there are go as
 //! deep as the server says, until their stack is used up.
 
-use super::super::wire::NoReply;
+use super::super::wire::{NoReply, Wire};
 use std::fmt;
 use std::io::Error;
-use tokio::io::{AsyncBufRead, AsyncBufReadExt, AsyncRead, AsyncReadExt};
+use tokio::io::{AsyncBufRead, AsyncBufReadExt, AsyncRead, AsyncReadExt, AsyncWriteExt};
 
 type Result<T> = std::result::Result<T, NoReply>;
 
 /// How much a server may answer to one command.
-const ANSWER_BYTES_MAX: u64 = 16 << 20;
+pub(super) const ANSWER_BYTES_MAX: u64 = 16 << 20;
+
+/// How much of what a server complains about is kept.
+const WHY_CHARS_MAX: usize = 200;
 
 /// A list of a transaction's answers, which are lists.
 const DEPTH_MAX: u32 = 2;
@@ -50,6 +53,26 @@ impl fmt::Display for Answer {
     }
 }
 
+pub(super) async fn write_commands(wire: &mut Wire, commands: &[Vec<String>]) -> Result<()> {
+    let mut bytes = Vec::new();
+    for words in commands {
+        bytes.extend(format!("*{}\r\n", words.len()).into_bytes());
+        for word in words {
+            bytes.extend(format!("${}\r\n{word}\r\n", word.len()).into_bytes());
+        }
+    }
+    if let Err(error) = wire.get_mut().write_all(&bytes).await {
+        // A server that has closed the connection may have sent a TLS alert with its reason.
+        return Err(wire.fill_buf().await.err().unwrap_or(error).into());
+    }
+    Ok(())
+}
+
+/// What a server complains about, as one line of bounded length.
+pub(super) fn short(text: &str) -> String {
+    text.chars().filter(|one| !one.is_control()).take(WHY_CHARS_MAX).collect()
+}
+
 /// Reads the next answer.
 ///
 /// # Errors
@@ -59,12 +82,15 @@ pub(super) async fn read(from: &mut (impl AsyncBufRead + Unpin + Send)) -> Resul
     one(&mut bounded, DEPTH_MAX).await
 }
 
-async fn one<R: AsyncBufRead + Unpin + Send>(from: &mut R, depth: u32) -> Result<Answer> {
+/// With its line break.
+pub(super) async fn read_line(from: &mut (impl AsyncBufRead + Unpin)) -> Result<Vec<u8>> {
     let mut line = Vec::new();
     from.read_until(b'\n', &mut line).await?;
-    if !line.ends_with(b"\n") {
-        return Err(closed());
-    }
+    if line.ends_with(b"\n") { Ok(line) } else { Err(closed()) }
+}
+
+async fn one<R: AsyncBufRead + Unpin + Send>(from: &mut R, depth: u32) -> Result<Answer> {
+    let line = read_line(from).await?;
     let whole = line.strip_suffix(b"\r\n").and_then(<[u8]>::split_first);
     let Some((kind, rest)) = whole else { return Err(malformed(&line)) };
     let text = || String::from_utf8_lossy(rest).into_owned();
@@ -74,7 +100,10 @@ async fn one<R: AsyncBufRead + Unpin + Send>(from: &mut R, depth: u32) -> Result
         b'-' => Ok(Answer::Error(text())),
         b':' => Ok(Answer::Number(number()?)),
         b'$' | b'*' if number()? < 0 => Ok(Answer::Nil),
-        b'$' => bulk(from, number()?.unsigned_abs()).await,
+        b'$' => {
+            let bytes = read_bulk(from, number()?.unsigned_abs()).await?;
+            Ok(Answer::Text(String::from_utf8_lossy(&bytes).into_owned()))
+        }
         b'*' if depth > 0 => {
             // The number is not trusted: room is made for what has come.
             let mut list = Vec::new();
@@ -87,21 +116,20 @@ async fn one<R: AsyncBufRead + Unpin + Send>(from: &mut R, depth: u32) -> Result
     }
 }
 
-async fn bulk(from: &mut (impl AsyncRead + Unpin), length: u64) -> Result<Answer> {
+pub(super) async fn read_bulk(from: &mut (impl AsyncRead + Unpin), length: u64) -> Result<Vec<u8>> {
     let mut bytes = Vec::new();
     from.take(length.saturating_add(2)).read_to_end(&mut bytes).await?;
     if (bytes.len() as u64) < length.saturating_add(2) {
         return Err(closed());
     }
-    let text = bytes.strip_suffix(b"\r\n").ok_or_else(|| malformed(&bytes))?;
-    Ok(Answer::Text(String::from_utf8_lossy(text).into_owned()))
+    Ok(bytes.strip_suffix(b"\r\n").ok_or_else(|| malformed(&bytes))?.to_vec())
 }
 
 fn closed() -> NoReply {
     Error::other("the connection was closed, or the response is too long").into()
 }
 
-fn malformed(bytes: &[u8]) -> NoReply {
+pub(super) fn malformed(bytes: &[u8]) -> NoReply {
     let text = String::from_utf8_lossy(bytes);
     NoReply::Unreadable(format!("the server does not speak the Redis protocol: {text}"))
 }

@@ -2,7 +2,7 @@
 //!
 //! ```text
 //!   command   what a server is told, and what its answers mean      answer   reads them
-//!   replication   whether a server is a master
+//!   replication   whether a server is a master       user_command   those of `[workload]`
 //! ```
 //!
 //! A cluster's `MOVED` is followed only with `follow-moved`, and only to a node.
@@ -10,6 +10,7 @@
 mod answer;
 mod command;
 mod replication;
+mod user_command;
 
 use super::address::NodeUrl;
 use super::encoding::{self, Encoding};
@@ -21,19 +22,16 @@ use super::{
 };
 use crate::description::{Start, without_password};
 use crate::seat::Seat;
-use answer::Answer;
+use answer::{Answer, short};
 use checkers_core::ranges::{BATCH, RangeRequest, SCAN};
+use serde_json::Value;
 use std::net::SocketAddr;
 use targets_core::client::AnyClient;
 use targets_core::interfaces::{Interface, Reply, Request};
 use targets_core::tap::Tap;
-use tokio::io::{AsyncBufReadExt, AsyncWriteExt};
 
 /// The port of Redis.
 const PORT: u16 = 6379;
-
-/// How much of what a server complains about is kept.
-const WHY_CHARS_MAX: usize = 200;
 
 /// What it can be asked for; the first by default.
 const INTERFACES: &[Interface] = &[
@@ -124,7 +122,12 @@ impl ClientDriver for Driver {
         let tls = is_encrypted(client).then(|| Tls::new(folder, client)).transpose()?;
         let follows_moved = client.get("follow-moved").unwrap_or_default();
         Ok(wire::clients(
-            Redis { address, follows_moved, encoding: Encoding::of_run(connection) },
+            Redis {
+                address,
+                follows_moved,
+                encoding: Encoding::of_run(connection),
+                wants_typed_answers: connection.interface == Interface::Commands,
+            },
             tls,
             connection,
         ))
@@ -141,6 +144,8 @@ struct Redis {
     address: String,
     follows_moved: bool,
     encoding: Encoding,
+    /// RESP3 names the fields of an answer, and tells a set from a list.
+    wants_typed_answers: bool,
 }
 
 /// Where a node is asked, and who asks.
@@ -209,8 +214,7 @@ impl Dialect for Redis {
     }
 
     async fn version(&self, wire: &mut Wire) -> Result<String, NoReply> {
-        let command = ["INFO", "server"].map(String::from).to_vec();
-        let Some(Answer::Text(info)) = exchange(wire, &[command]).await?.pop() else {
+        let Ok(Value::String(info)) = user_command::send(wire, "INFO server").await? else {
             return Err(NoReply::Indefinite("INFO was refused".to_owned()));
         };
         // A fork reports its own version beside that of the Redis that it is compatible with.
@@ -221,9 +225,9 @@ impl Dialect for Redis {
 
     async fn rank(&self, wire: &mut Wire) -> Result<Option<i64>, NoReply> {
         let mut texts = Vec::new();
-        for command in [["INFO", "replication"], ["CLUSTER", "INFO"]] {
-            texts.push(match exchange(wire, &[command.map(String::from).to_vec()]).await?.pop() {
-                Some(Answer::Text(text)) => text,
+        for command in ["INFO replication", "CLUSTER INFO"] {
+            texts.push(match user_command::send(wire, command).await? {
+                Ok(Value::String(text)) => text,
                 _ => String::new(),
             });
         }
@@ -278,7 +282,26 @@ impl Dialect for Redis {
                 return Err(if is_temporary { why.clone() } else { login_refused(why) });
             }
         }
+        if self.wants_typed_answers {
+            // A server that refuses it goes on with RESP2.
+            user_command::send(wire, "HELLO 3").await.map_err(|error| error.to_string())?.ok();
+        }
         Ok(())
+    }
+
+    async fn send_text(
+        &self,
+        wire: &mut Wire,
+        text: &str,
+        tap: Option<&Tap>,
+    ) -> Result<Result<Value, String>, NoReply> {
+        let answer = user_command::send(wire, text).await?;
+        if let Some(tap) = tap {
+            let heard =
+                answer.as_ref().map_or_else(|why| format!("(error) {why}"), |it| it.to_string());
+            tap.note(text.to_owned(), heard);
+        }
+        Ok(answer)
     }
 
     async fn ask(
@@ -317,17 +340,7 @@ fn decode(answer: &mut Answer, encoding: &Encoding) {
 /// Sends commands together, and gives their answers. Of those before the last one only the status
 /// matters, so what a server can make a client keep is bounded.
 async fn exchange(wire: &mut Wire, commands: &[command::Command]) -> Result<Vec<Answer>, NoReply> {
-    let mut bytes = Vec::new();
-    for words in commands {
-        bytes.extend(format!("*{}\r\n", words.len()).into_bytes());
-        for word in words {
-            bytes.extend(format!("${}\r\n{word}\r\n", word.len()).into_bytes());
-        }
-    }
-    if let Err(error) = wire.get_mut().write_all(&bytes).await {
-        // A server that has closed the connection may have sent a TLS alert with its reason.
-        return Err(wire.fill_buf().await.err().unwrap_or(error).into());
-    }
+    answer::write_commands(wire, commands).await?;
     let mut answers = Vec::with_capacity(commands.len());
     for left in (0..commands.len()).rev() {
         answers.push(match answer::read(wire).await? {
@@ -338,11 +351,6 @@ async fn exchange(wire: &mut Wire, commands: &[command::Command]) -> Result<Vec<
         });
     }
     Ok(answers)
-}
-
-/// What a server complains about, as one line of bounded length.
-fn short(text: &str) -> String {
-    text.chars().filter(|one| !one.is_control()).take(WHY_CHARS_MAX).collect()
 }
 
 #[cfg(test)]

@@ -298,3 +298,21 @@ impl Row {
         }
     }
 }
+
+/// It may mistake a semicolon in a string for the end of a statement, which errs on the safe side.
+pub(in crate::drivers) fn is_one_statement(text: &str) -> bool {
+    !text.trim_end_matches(|c: char| c == ';' || c.is_whitespace()).contains(';')
+}
+
+/// A row as an object. A column whose name is taken also gets its position.
+pub(in crate::drivers) fn named_row(
+    columns: impl Iterator<Item = (impl Into<String>, Option<impl Into<String>>)>,
+) -> serde_json::Value {
+    let mut row = serde_json::Map::new();
+    for (position, (name, text)) in columns.enumerate() {
+        let name: String = name.into();
+        let name = if row.contains_key(&name) { format!("{name}.{}", position + 1) } else { name };
+        row.insert(name, text.map(Into::<String>::into).into());
+    }
+    row.into()
+}

@@ -76,6 +76,7 @@ const RECORDS: &[&str] = &[
     "roll-call",
     "stops-on-skew",
     "supervised",
+    "views",
     EVERY_NODE_NOTE,
 ];
 

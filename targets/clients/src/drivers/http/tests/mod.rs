@@ -79,6 +79,7 @@ fn perform_in_turn(
     let SystemFile { system, client } = file;
     let options = ClientOptions { op_timeout, connect_timeout: PATIENCE, redirects_max: 2 };
     let connection = Connection {
+        compares_views: false,
         folder: Path::new("/"),
         system,
         client,

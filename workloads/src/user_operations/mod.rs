@@ -1,13 +1,18 @@
 //! Operations that a user defines in `[workload]`: which there are, and how their arguments are
 //! generated.
 
+mod pools;
+#[doc(hidden)]
+pub mod rounds;
+
 use crate::generator::Update;
 use crate::workload::{Settings, SettingsError, Workload, WorkloadOption};
 use checkers_core::history::{Datum, EventType, History, Op, Outcome};
 use checkers_core::sorting::SharedSort;
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
-use targets::external::user_workload::{OPERATIONS_OPTION, UserOperation};
+use targets::external::argument_template::{Pools, pools_in};
+use targets::external::user_workload::{OPERATIONS_OPTION, POOLS_OPTION, UserOperation};
 use targets_core::seed::Stream;
 
 /// An argument chooses among so many of the latest saved values.
@@ -16,6 +21,19 @@ const SAVED_MAX: usize = 4;
 /// Where the unique numbers of later phases begin. They have to fit a store of 32-bit integers.
 const UNIQUE_IN_FINALS: i64 = 1 << 29;
 const UNIQUE_AFTER_CRASH: i64 = 1 << 30;
+
+/// A neutral operation without a weight is drawn so many times less often than the others.
+const NEUTRAL_RARITY: u64 = 10;
+
+/// The state of drawing the argument of one call.
+struct Draws<'a> {
+    key: Option<i64>,
+    last_unique: i64,
+    stream: &'a mut Stream,
+    /// The values of the placeholders so far.
+    by_label: BTreeMap<String, Value>,
+    count: usize,
+}
 
 /// Whether the workload's operations are the user's.
 pub fn are_used_by(workload: &Workload) -> bool {
@@ -26,6 +44,9 @@ pub fn are_used_by(workload: &Workload) -> bool {
 #[derive(Clone, Debug)]
 pub struct UserOperations {
     all: Vec<(&'static str, UserOperation)>,
+    /// Nothing if the texts of arguments are literal.
+    pools: Option<Pools>,
+    saves_values: bool,
     omitted: Vec<String>,
     last_unique: i64,
     /// The latest parts of results, by their name and key. Those without a key include all others.
@@ -44,15 +65,30 @@ impl UserOperations {
             .map(serde_json::from_str::<BTreeMap<String, UserOperation>>);
         let operations =
             parsed.and_then(Result::ok).filter(|all| all.values().any(|it| weight(it) > 0));
-        let operations = operations.ok_or(refuse("a [workload] table in the system file"))?;
-        if !operations.values().all(|operation| can_generate(&operation.value)) {
+        let mut operations = operations.ok_or(refuse("a [workload] table in the system file"))?;
+        let pools = settings.option(POOLS_OPTION).map(serde_json::from_str::<Pools>).transpose();
+        let pools = pools
+            .map_err(|_| SettingsError::Option { name: POOLS_OPTION, expected: "a JSON object" })?;
+        let of_pools = pools.iter().flat_map(BTreeMap::values);
+        if !operations.values().map(|it| &it.value).chain(of_pools).all(can_generate) {
             return Err(refuse("ranges with the smaller number first, and a non-empty one-of"));
         }
+        let saves_values = operations.values().any(|it| !it.saves.is_empty());
+        let ignored = settings.option(rounds::IGNORE).into_iter().flat_map(|it| it.split(','));
+        let ignored = Vec::from_iter(ignored.map(str::to_owned));
+        operations.values_mut().for_each(|it| it.ignore.extend_from_slice(&ignored));
         // Operations name their function for good, and a process reads few files.
         let all =
             operations.into_iter().map(|(name, operation)| (&*name.leak(), operation)).collect();
         let omitted = settings.omitted_functions().map(str::to_owned).collect();
-        let operations = Self { all, omitted: Vec::new(), last_unique: 0, saved: BTreeMap::new() };
+        let operations = Self {
+            all,
+            pools,
+            saves_values,
+            omitted: Vec::new(),
+            last_unique: 0,
+            saved: BTreeMap::new(),
+        };
         if !operations.can_supply_arguments() {
             return Err(refuse(
                 "an operation that `saves` each name of `saved` before it is needed",
@@ -77,6 +113,9 @@ impl UserOperations {
 
     /// Whether each operation can get its saved values, from others that have got theirs.
     fn can_supply_arguments(&self) -> bool {
+        if !self.saves_values {
+            return true;
+        }
         let mut names = BTreeSet::new();
         let is_ready = |it: &UserOperation, names: &BTreeSet<&str>| {
             self.has_saved_values(&it.value, &|name| names.contains(name))
@@ -94,7 +133,7 @@ impl UserOperations {
     /// `{ saved = "NAME" }`. In a workload that saves nothing, it is a literal.
     fn saved_name<'a>(&self, template: &'a Value) -> Option<&'a str> {
         let name = template.as_object().filter(|table| table.len() == 1)?.get("saved")?.as_str();
-        name.filter(|_| self.all.iter().any(|(_, it)| !it.saves.is_empty()))
+        name.filter(|_| self.saves_values)
     }
 
     fn has_saved_values(&self, template: &Value, has: &dyn Fn(&str) -> bool) -> bool {
@@ -104,8 +143,17 @@ impl UserOperations {
             (_, Some(choices), _) => choices.iter().any(is_ready),
             (.., Value::Array(parts)) => parts.iter().all(is_ready),
             (.., Value::Object(parts)) => parts.values().all(is_ready),
+            (.., Value::String(_)) => self.pools_named_by(template).all(is_ready),
             _ => true,
         }
+    }
+
+    /// Only for a workload that saves values, since this parses the template.
+    fn pools_named_by(&self, template: &Value) -> impl Iterator<Item = &Value> {
+        let pools = self.pools.as_ref().filter(|_| self.saves_values);
+        let named =
+            pools.map(|all| Vec::from_iter(pools_in(template, all).iter().map(|it| &all[*it])));
+        named.into_iter().flatten()
     }
 
     /// What a keyed operation has saved belongs to its key.
@@ -115,7 +163,8 @@ impl UserOperations {
     }
 
     fn is_ready(&self, template: &Value, key: Option<i64>) -> bool {
-        self.has_saved_values(template, &|name| !self.saved_values(name, key).is_empty())
+        !self.saves_values
+            || self.has_saved_values(template, &|name| !self.saved_values(name, key).is_empty())
     }
 
     /// Keeps the parts of a result that other arguments use.
@@ -125,6 +174,10 @@ impl UserOperations {
         {
             let result = result.to_json();
             let Some(part) = result.pointer(pointer).filter(|it| !it.is_null()) else { continue };
+            let mut pools = self.pools.iter().flat_map(BTreeMap::values);
+            if !pools::is_one_word(part) && pools.any(|it| self.uses_saved_value(it)) {
+                continue;
+            }
             for key in [None].into_iter().chain(op.key.map(Some)) {
                 let values = self.saved.entry((name.clone(), key)).or_default();
                 values.insert(0, part.clone());
@@ -140,7 +193,8 @@ impl UserOperations {
                 self.all.iter().filter(|(_, it)| is_wanted(it)).map(|(name, _)| *name).collect(),
             )
         };
-        let (functions, looks) = (names(|it| weight(it) > 0), names(|it| it.read_only));
+        let (functions, looks) =
+            (names(|it| weight(it) > 0 && !it.neutral), names(|it| it.read_only));
         Box::leak(Box::new(Workload { functions, looks, ..*workload }))
     }
 
@@ -164,6 +218,8 @@ impl UserOperations {
     #[doc(hidden)]
     pub fn continuing(&self, history: &History) -> Self {
         let per_operation = self.all.iter().map(|it| count_unique(&it.1.value)).max().unwrap_or(0);
+        // A pool may be drawn any number of times.
+        let per_operation = per_operation + self.pools.as_ref().map_or(0, |_| 100);
         let last_unique = UNIQUE_AFTER_CRASH + per_operation * history.len() as i64;
         let mut operations = Self { last_unique, ..self.clone() };
         for event in history.events().iter().filter(|event| event.kind == EventType::Ok) {
@@ -192,8 +248,14 @@ impl UserOperations {
             _ if self.saved_name(template).is_some() => true,
             Value::Array(parts) => parts.iter().any(|it| self.uses_saved_value(it)),
             Value::Object(parts) => parts.values().any(|it| self.uses_saved_value(it)),
-            _ => false,
+            _ => self.pools_named_by(template).any(|it| self.uses_saved_value(it)),
         }
+    }
+
+    /// The same for the rounds of views after the main phase of this history.
+    #[doc(hidden)]
+    pub fn for_rounds(&self, history: &History) -> Self {
+        Self { last_unique: UNIQUE_IN_FINALS, ..self.continuing(history) }
     }
 
     /// Whether the final operations read every key.
@@ -229,46 +291,48 @@ impl UserOperations {
             self.drawn().filter(|(_, it)| self.is_ready(&it.value, it.keyed.then_some(key))),
         );
         let mut left = stream.below(ready.iter().map(|(_, it)| weight(it)).sum());
-        let (f, _) = ready.into_iter().find(|(_, operation)| {
+        let (f, operation) = ready.into_iter().find(|(_, operation)| {
             let is_chosen = left < weight(operation);
             left = left.saturating_sub(weight(operation));
             is_chosen
         })?;
+        if operation.neutral && operation.weight.is_none() && stream.below(NEUTRAL_RARITY) > 0 {
+            return self.draw(key, stream);
+        }
         self.operation(self.all.iter().position(|it| it.0 == *f)?, key, stream)
     }
 
     fn operation(&mut self, position: usize, key: i64, stream: &mut Stream) -> Option<Op> {
-        let ((f, operation), mut last_unique) = (&self.all[position], self.last_unique);
+        let ((f, operation), last_unique) = (&self.all[position], self.last_unique);
         let key = operation.keyed.then_some(key);
-        let value = self.generate(&operation.value, key, &mut last_unique, stream)?;
-        self.last_unique = last_unique;
+        let mut draws = Draws { key, last_unique, stream, by_label: BTreeMap::new(), count: 0 };
+        let value = self.generate(&operation.value, &mut draws)?;
+        self.last_unique = draws.last_unique;
         Some(Op { f, key, value: Datum::from_json(value) })
     }
 
     /// Nothing if a saved value is missing.
-    fn generate(
-        &self,
-        template: &Value,
-        key: Option<i64>,
-        last_unique: &mut i64,
-        stream: &mut Stream,
-    ) -> Option<Value> {
+    fn generate(&self, template: &Value, draws: &mut Draws<'_>) -> Option<Value> {
         if let Some(name) = self.saved_name(template) {
-            return stream.pick(self.saved_values(name, key)).cloned();
+            return draws.stream.pick(self.saved_values(name, draws.key)).cloned();
         }
         if let Some(choices) = choices(template) {
-            let ready = Vec::from_iter(choices.iter().filter(|it| self.is_ready(it, key)));
-            return self.generate(stream.pick(&ready)?, key, last_unique, stream);
+            let ready = Vec::from_iter(choices.iter().filter(|it| self.is_ready(it, draws.key)));
+            return self.generate(draws.stream.pick(&ready)?, draws);
         }
         if let Some((first, last)) = range(template) {
-            let offset = stream.between(0, last.abs_diff(first).into()) as i64;
+            let offset = draws.stream.between(0, last.abs_diff(first).into()) as i64;
             return Some((i64::from(first) + offset).into());
         }
         if template == "unique" {
-            *last_unique += 1;
-            return Some((*last_unique).into());
+            draws.last_unique += 1;
+            return Some(draws.last_unique.into());
         }
-        let mut generate = |part| self.generate(part, key, last_unique, stream);
+        if let Some(text) = template.as_str().filter(|it| self.pools.is_some() && it.contains('{'))
+        {
+            return self.fill(text, draws);
+        }
+        let mut generate = |part| self.generate(part, draws);
         match template {
             Value::Array(parts) => parts.iter().map(generate).collect(),
             Value::Object(parts) => {

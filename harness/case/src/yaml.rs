@@ -1,0 +1,93 @@
+//! Reads YAML with bounds on its size, since a few aliases can expand to gigabytes.
+
+use serde_json::Value;
+use std::collections::BTreeMap;
+use yaml_rust2::parser::{Event, Parser};
+use yaml_rust2::{Yaml, YamlLoader};
+
+const DEPTH_MAX: usize = 64;
+const VALUES_MAX: u64 = 200_000;
+
+#[derive(Debug, PartialEq, Eq, thiserror::Error)]
+pub enum YamlError {
+    #[error("it is nested more than {DEPTH_MAX} levels deep")]
+    Depth,
+    #[error("it has more than {VALUES_MAX} values, with its aliases expanded")]
+    Values,
+    #[error("it is not valid YAML: {0}")]
+    Syntax(String),
+}
+
+/// The first document of a text.
+pub fn to_json(text: &str) -> Result<Value, YamlError> {
+    check_size(text)?;
+    let documents =
+        YamlLoader::load_from_str(text).map_err(|it| YamlError::Syntax(it.to_string()))?;
+    Ok(documents.into_iter().next().map_or(Value::Null, convert))
+}
+
+fn convert(yaml: Yaml) -> Value {
+    let name = |key| match convert(key) {
+        Value::String(name) => name,
+        other => other.to_string(),
+    };
+    match yaml {
+        Yaml::String(text) => text.into(),
+        Yaml::Integer(number) => number.into(),
+        Yaml::Real(_) => yaml.as_f64().into(),
+        Yaml::Boolean(value) => value.into(),
+        Yaml::Array(items) => items.into_iter().map(convert).collect(),
+        Yaml::Hash(fields) => {
+            fields.into_iter().map(|(key, it)| (name(key), convert(it))).collect()
+        }
+        Yaml::Alias(_) | Yaml::Null | Yaml::BadValue => Value::Null,
+    }
+}
+
+/// It stops at a syntax error, because Compose accepts more than this parser does.
+pub(crate) fn check_size(text: &str) -> Result<(), YamlError> {
+    let (mut parser, mut total) = (Parser::new_from_str(text), 0);
+    // The open collections, each with its anchor and the total at its start.
+    let (mut open, mut sizes) = (Vec::new(), BTreeMap::new());
+    loop {
+        match parser.next_token() {
+            Ok((Event::SequenceStart(anchor, _) | Event::MappingStart(anchor, _), _)) => {
+                open.push((anchor, total));
+                total += 1;
+            }
+            Ok((Event::SequenceEnd | Event::MappingEnd, _)) => {
+                sizes.extend(open.pop().map(|(anchor, start)| (anchor, total - start)));
+            }
+            Ok((Event::Alias(anchor), _)) => total += sizes.get(&anchor).unwrap_or(&1),
+            Ok((Event::Scalar(text, _, anchor, _), _)) => {
+                // A long text takes the memory of many values.
+                let size = 1 + text.len() as u64 / 64;
+                sizes.insert(anchor, size);
+                total += size;
+            }
+            Ok((Event::StreamEnd, _)) | Err(_) => return Ok(()),
+            Ok(_) => {}
+        }
+        if open.len() > DEPTH_MAX {
+            return Err(YamlError::Depth);
+        }
+        if total > VALUES_MAX {
+            return Err(YamlError::Values);
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{YamlError, check_size};
+
+    #[test]
+    fn a_file_that_would_exhaust_memory_or_the_stack_is_refused() {
+        let level = |n: u32| format!("x{n}: &a{n} [{}]\n", format!("*a{}, ", n - 1).repeat(10));
+        let aliases =
+            |levels| "x0: &a0 [x]\n".to_owned() + &String::from_iter((1..levels).map(level));
+        assert_eq!(check_size(&aliases(4)), Ok(()));
+        assert_eq!(check_size(&aliases(30)), Err(YamlError::Values));
+        assert_eq!(check_size(&"- ".repeat(200_000)), Err(YamlError::Depth));
+    }
+}
