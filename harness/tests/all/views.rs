@@ -59,7 +59,7 @@ fn what_varies_or_blocks_is_left_out_and_named() {
     let others = "wait = { send = \"GET /wait\", read-only = true }\nlist-notes =";
     notes.edit(FILE, "list-notes =", others);
     let text = expect(&notes, 0, "--set rounds=4 --set across=kill");
-    for part in ["/age of get-note", "/node of every operation", "never succeeded: wait"] {
+    for part in ["/age of get-note", "/node of list-notes", "never succeeded: wait"] {
         assert!(text.contains(part), "{part}: {text}");
     }
 }
@@ -86,7 +86,7 @@ fn a_hunt_reduces_a_bug_to_its_calls_and_verify_replays_them() {
     let notes = notes(2, "not-replicated");
     let (directory, checks) = (notes.0.path(), "[checks]\nconverge-within = \"3s\"\n[test]");
     notes.edit(FILE, "[test]", checks);
-    let (code, text) = tribunal(directory, &words("hunt tribunal.toml --faults none --time 60s"));
+    let (code, text) = tribunal(directory, &words("hunt tribunal.toml --faults none --cases 4"));
     assert!(code == 1 && text.contains("INVALID: 1 finding"), "{text}");
     assert!(text.contains("after rename-note") && text.contains("minimized to 3 steps"), "{text}");
     let command = text.lines().find_map(|it| it.trim().strip_prefix("verify  tribunal ")).unwrap();

@@ -16,6 +16,7 @@ use base64::prelude::BASE64_STANDARD as BASE64;
 use checkers_core::history::{Datum, Op, Outcome};
 use checkers_core::integrity;
 use checkers_core::ranges::{DELETE, SCAN};
+use checkers_core::views::TOO_LONG;
 use serde_json::Value;
 use std::time::Duration;
 use targets_core::interfaces::{Answer, Interface};
@@ -75,7 +76,10 @@ impl Table {
         decode: &dyn Fn(String) -> String,
     ) -> Outcome {
         let status = heard.status;
-        let text = String::from_utf8_lossy(heard.body);
+        let text = match interface {
+            Interface::Commands => text_of_bytes(heard.body).into(),
+            _ => String::from_utf8_lossy(heard.body),
+        };
         let json = exact_json::parse(&text).ok();
         let rule = match self.classify(status, &text, json.as_ref()) {
             Meaning::Done(rule) => rule,
@@ -319,7 +323,7 @@ pub(super) fn oversized(interface: Interface, op: &Op, beginning: &str) -> Outco
     {
         return unreadable(interface, op, beginning);
     }
-    silence(interface, op, "the response is too long".to_owned())
+    silence(interface, op, TOO_LONG.to_owned())
 }
 
 /// What it means that nobody knows whether the operation took place.

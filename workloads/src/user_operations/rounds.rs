@@ -90,7 +90,7 @@ impl UserOperations {
         for (name, operation) in &self.all {
             let fields = operation.ignore.iter().cloned().map(Variation::Field);
             for variation in fields.chain(operation.unordered.then_some(Variation::Order)) {
-                exclusions.add(Some(name), variation);
+                exclusions.add(name, variation);
             }
         }
         exclusions

@@ -66,14 +66,13 @@ impl Knowledge {
         self.silent_at_first.contains(&node) && !self.answering.contains(&node)
     }
 
-    pub fn leave_out(&mut self, operation: Option<&str>, variation: Variation) {
-        let of = operation.unwrap_or("every operation");
+    pub fn leave_out(&mut self, of: &str, variation: Variation) {
         let text = match &variation {
             Variation::Order => format!("the order in the answer of {of}"),
             Variation::Field(pointer) if pointer.is_empty() => format!("the answer of {of}"),
             Variation::Field(pointer) => format!("{pointer} of {of}"),
         };
-        if self.exclusions.add(operation, variation) {
+        if self.exclusions.add(of, variation) {
             self.left_out.insert(text);
         }
     }
@@ -218,7 +217,8 @@ impl View {
         cell.changed_ns = now_ns;
         let varied = match [&before, &answer] {
             [Answer::Value(one), Answer::Value(other)] => {
-                variations(&known.exclusions.apply(f, one), &known.exclusions.apply(f, other))
+                let of = &known.exclusions;
+                variations(&of.apply(f, one), &of.apply(f, other), of.is_unordered(f))
             }
             _ => None,
         };
@@ -236,7 +236,7 @@ impl View {
         let counts = known.changes.entry((f, what.clone())).or_default();
         *counts.entry(node).or_default() += 1;
         if nodes.iter().all(|node| counts.get(node) >= Some(&CHANGES_MIN)) {
-            known.leave_out(Some(f), what);
+            known.leave_out(f, what);
         }
     }
 
@@ -352,7 +352,14 @@ impl View {
                 Vec::from_iter(cells.iter().flat_map(|it| &it.latest).map(|it| &it.answer));
             let pairs = answers.iter().map(|other| known.mismatches(read.f, answers[0], other));
             for field in Vec::from_iter(pairs.flatten().filter(Mismatch::is_plain_field)) {
-                known.leave_out(None, Variation::Field(field.pointer()));
+                known.leave_out(read.f, Variation::Field(field.pointer()));
+                for answer in &answers {
+                    if let Answer::Value(answer) = answer
+                        && let Some(value) = answer.pointer(&field.pointer())
+                    {
+                        known.exclusions.add_node_value(field.pointer(), value.clone());
+                    }
+                }
             }
         }
         let is_served = |read: &usize| self.compared(known).all(|it| self.has_value(*read, it.0));

@@ -22,22 +22,36 @@ pub enum Variation {
 /// The parts of answers that are not compared.
 #[derive(Clone, Debug, Default)]
 pub struct Exclusions {
-    /// By operation; those without one apply to all.
-    variations: BTreeMap<Option<String>, BTreeSet<Variation>>,
+    by_operation: BTreeMap<String, BTreeSet<Variation>>,
+    /// The values with which nodes describe themselves, each with its pointer. They apply to every
+    /// operation, whereas the same field may hold data in another one.
+    node_values: Vec<(String, Value)>,
 }
 
 impl Exclusions {
     /// Says whether it is new.
-    pub fn add(&mut self, operation: Option<&str>, variation: Variation) -> bool {
-        self.variations.entry(operation.map(str::to_owned)).or_default().insert(variation)
+    pub fn add(&mut self, operation: &str, variation: Variation) -> bool {
+        self.by_operation.entry(operation.to_owned()).or_default().insert(variation)
+    }
+
+    pub(super) fn add_node_value(&mut self, pointer: String, value: Value) {
+        let entry = (pointer, value);
+        self.node_values.extend((!self.node_values.contains(&entry)).then_some(entry));
+    }
+
+    pub(super) fn is_unordered(&self, operation: &str) -> bool {
+        self.by_operation.get(operation).is_some_and(|it| it.contains(&Variation::Order))
     }
 
     /// The answer of this operation as it is compared.
     pub fn apply(&self, operation: &str, answer: &Value) -> Value {
-        let applies = |name: &Option<String>| name.as_deref().is_none_or(|it| it == operation);
-        let all = self.variations.iter().filter(|(name, _)| applies(name)).flat_map(|it| it.1);
         let (mut answer, mut is_unordered) = (answer.clone(), false);
-        for variation in all {
+        for (pointer, value) in &self.node_values {
+            if answer.pointer(pointer) == Some(value) {
+                blank_path(&mut answer, &Vec::from_iter(pointer.split('/').skip(1)));
+            }
+        }
+        for variation in self.by_operation.get(operation).into_iter().flatten() {
             match variation {
                 Variation::Order => is_unordered = true,
                 Variation::Field(pointer) if pointer.is_empty() || pointer.starts_with('/') => {
@@ -175,14 +189,20 @@ fn compare(parts: [Option<&Value>; 2], path: &mut Vec<Step>, found: &mut Vec<Mis
     }
 }
 
-/// How one answer differs from the other; nothing if their shapes differ.
-pub fn variations(one: &Value, other: &Value) -> Option<BTreeSet<Variation>> {
+/// How one answer differs from the other; nothing if their shapes differ. A single item that varies
+/// says nothing about the others in its list, unless it has no fixed position.
+pub fn variations(one: &Value, other: &Value, is_unordered: bool) -> Option<BTreeSet<Variation>> {
     let [mut one_sorted, mut other_sorted] = [one.clone(), other.clone()];
     sort_lists(&mut one_sorted);
     sort_lists(&mut other_sorted);
     if one != other && one_sorted == other_sorted {
         return Some([Variation::Order].into());
     }
-    let fields = mismatches(one, other).into_iter();
-    fields.map(|it| it.is_of_values.then(|| Variation::Field(it.pattern()))).collect()
+    let (fields, mut counts) = (mismatches(one, other), BTreeMap::<String, usize>::new());
+    fields.iter().for_each(|it| *counts.entry(it.pattern()).or_default() += 1);
+    let place = |it: &Mismatch| match is_unordered || counts[&it.pattern()] > 1 {
+        true => it.pattern(),
+        false => it.pointer(),
+    };
+    fields.iter().map(|it| it.is_of_values.then(|| Variation::Field(place(it)))).collect()
 }

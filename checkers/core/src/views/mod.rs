@@ -26,6 +26,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 pub const CHECKER: &str = "views";
 
+/// How the error of a client ends if an answer has exceeded its limit.
+pub const TOO_LONG: &str = "the response is too long";
+
 /// The most that a sentence quotes of a call or of an answer, in characters.
 const QUOTED_CHARS_MAX: usize = 160;
 
@@ -41,6 +44,8 @@ pub struct Summary {
     pub longest_wait_ms: u64,
     /// What varied by itself.
     pub left_out: BTreeSet<String>,
+    /// The operations that had an answer before the writes, but in no view after them.
+    pub stopped_answering: BTreeSet<String>,
     /// The nodes that answered no read, although others did.
     pub standbys: Vec<String>,
     /// The faults between the views, each with the length of the history before it.

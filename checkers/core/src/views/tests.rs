@@ -32,7 +32,7 @@ fn take(system: System, earlier: Option<&View>, known: &mut Knowledge) -> (Progr
 
 #[test]
 fn only_a_lasting_difference_between_steady_answers_is_one() {
-    let cases: [(&str, System); 11] = [
+    let cases: [(&str, System); 13] = [
         ("Agreed", |_, _| value(json!([1]))),
         ("Agreed", |node, _| Answer::Error(format!("no such key on {node}"))),
         // A replica that lags, and one that is still catching up at the deadline.
@@ -49,6 +49,8 @@ fn only_a_lasting_difference_between_steady_answers_is_one() {
         ("Agreed", |node, ms| {
             value(if (ms / 300) % 2 == node as u64 { json!([1, 2]) } else { json!([2, 1]) })
         }),
+        ("Different", |node, ms| value(json!([{ "a": ms }, { "a": node }]))),
+        ("Agreed", |node, ms| value(json!([{ "a": ms }, { "a": 2 * ms + node as u64 }]))),
         ("StillChanging", |_, ms| value(json!(vec![0; ms as usize]))),
         ("TimedOut", |node, _| if node == 0 { value(json!(1)) } else { Answer::Timeout }),
     ];
@@ -73,17 +75,21 @@ fn the_baseline_excuses_the_fields_of_nodes_but_not_their_data() {
     let known = &mut Knowledge::default();
     let system: System = |node, _| value(json!({ "node": node, "rows": [{ "id": node }] }));
     take(system, None, known).1.learn_from_baseline(known);
-    assert_eq!(Vec::from_iter(&known.left_out), ["/node of every operation"]);
+    assert_eq!(Vec::from_iter(&known.left_out), ["/node of read"]);
     assert!(matches!(take(system, None, known).0, Progress::Different { .. }));
+    let are_equal = |one, other| {
+        known.are_equal("other", &value(json!({ "node": one })), &value(json!({ "node": other })))
+    };
+    assert!(are_equal(0, 1) && !are_equal(7, 8), "the field may hold data in another operation");
 }
 
 #[test]
 fn exclusions_apply_to_their_operation_only() {
     let mut exclusions = Exclusions::default();
     for field in ["at", "/rows/*/1"] {
-        exclusions.add(Some("list"), Variation::Field(field.to_owned()));
+        exclusions.add("list", Variation::Field(field.to_owned()));
     }
-    exclusions.add(Some("list"), Variation::Order);
+    exclusions.add("list", Variation::Order);
     let one = json!({ "rows": [["a", 1], ["b", 2]], "meta": { "at": 1, "count": 2 } });
     let other = json!({ "rows": [["b", 3], ["a", 4]], "meta": { "count": 2 } });
     assert_eq!(exclusions.apply("list", &one), exclusions.apply("list", &other));

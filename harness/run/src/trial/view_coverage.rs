@@ -21,6 +21,9 @@ const KEPT_MAX: usize = 1000;
 pub struct ViewCoverage {
     operations: BTreeSet<String>,
     successful: BTreeSet<String>,
+    /// The reads that failed in all views of some run, and those that did not in another.
+    stopped_answering: BTreeSet<String>,
+    kept_answering: BTreeSet<String>,
     /// The faults across which the system claims durability, and those that views have spanned.
     claimed_faults: BTreeSet<String>,
     spanned_faults: BTreeSet<String>,
@@ -38,6 +41,8 @@ impl ViewCoverage {
         let operations = UserOperations::of(&case.settings()).map(|it| it.names());
         let successes = history.events().iter().filter(|event| event.kind == EventType::Ok);
         let successful = BTreeSet::from_iter(successes.map(|event| event.f));
+        let successful =
+            BTreeSet::from_iter(successful.into_iter().map(|f| history.text(f).to_owned()));
         let upgrade = (!case.roster().upgradable.is_empty()).then_some("upgrade");
         let expects_faults =
             is_random && summary.problem.is_none() && case.checks().enforces("durability");
@@ -50,7 +55,9 @@ impl ViewCoverage {
                 .filter(|_| is_random)
                 .map(String::from)
                 .collect(),
-            successful: successful.into_iter().map(|f| history.text(f).to_owned()).collect(),
+            kept_answering: &successful - &summary.stopped_answering,
+            stopped_answering: summary.stopped_answering,
+            successful,
             claimed_faults: claimed.map(String::from).collect(),
             spanned_faults: spanned.map(String::from).collect(),
             left_out: summary.left_out,
@@ -64,6 +71,8 @@ impl ViewCoverage {
         self.successful.extend(other.successful);
         self.claimed_faults.extend(other.claimed_faults);
         self.spanned_faults.extend(other.spanned_faults);
+        self.stopped_answering.extend(other.stopped_answering);
+        self.kept_answering.extend(other.kept_answering);
         self.standbys.extend(other.standbys);
         for (all, more) in
             [(&mut self.left_out, other.left_out), (&mut self.dismissed, other.dismissed)]
@@ -78,6 +87,10 @@ impl ViewCoverage {
             ("the parts of answers that vary by themselves", &self.left_out),
             ("the changes that a repetition did not confirm", &self.dismissed),
             ("the views of nodes that answered no read", &self.standbys),
+            (
+                "the reads that failed in every view after the writes",
+                &(&self.stopped_answering - &self.kept_answering),
+            ),
             ("the operations that never succeeded", &(&self.operations - &self.successful)),
             (
                 "views across these faults (see --set across)",

@@ -52,13 +52,16 @@ impl CallList {
         })
     }
 
+    /// The operations and faults that cause its failure. Without a view, the last call shows it.
     pub(crate) fn names(&self) -> Vec<String> {
         let name = |entry: &Entry| match entry {
             Entry::Call(_, op) => Some(op.f.to_owned()),
             Entry::Step(text) => Some(text.clone()),
             Entry::View(_) => None,
         };
-        self.all().filter_map(name).collect()
+        let mut names = Vec::from_iter(self.all().filter_map(name));
+        names.truncate(names.len().saturating_sub(self.ending.is_empty().into()));
+        names
     }
 
     /// Its entries as their user would write them.

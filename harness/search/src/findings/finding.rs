@@ -78,7 +78,7 @@ pub struct Finding {
     /// The operation of the last one that changes data, once the list is minimal.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub needed_operation: Option<String>,
-    /// The operations and the faults of its minimal list, in order.
+    /// The operations and the faults that its minimal list needs to prepare the failure, in order.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub minimal_operations: Vec<String>,
     /// The operations of `[workload]` that its run has sent.
@@ -328,7 +328,8 @@ impl Finding {
         !self.minimal_operations.is_empty()
             && self.minimal_operations == other.minimal_operations
             && self.symptom.anomaly() == other.symptom.anomaly()
-            && self.symptom.check == views::CHECKER
+            && self.symptom.check == other.symptom.check
+            && self.symptom.crash.is_none()
             && !other.accounts_for(self)
     }
 

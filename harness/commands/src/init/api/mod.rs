@@ -62,6 +62,8 @@ struct Api {
     operations: Vec<Operation>,
     /// What was not read, or only in part.
     notes: BTreeSet<String>,
+    /// A measure of the time spent on schemas, which many operations may share.
+    work: usize,
 }
 
 pub(super) fn system_file(args: &InitArgs, source: &str) -> Result<String, Failure> {

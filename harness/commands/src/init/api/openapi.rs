@@ -9,6 +9,7 @@ use std::collections::BTreeMap;
 
 const METHODS: [&str; 5] = ["post", "put", "patch", "delete", "get"];
 const PATHS_MAX: usize = 2000;
+const WORK_MAX: usize = 1_000_000;
 const OPTIONAL_PARAMETERS_MAX: usize = 4;
 
 pub(super) fn describe(document: &Value) -> Result<Api, ApiError> {
@@ -21,6 +22,12 @@ pub(super) fn describe(document: &Value) -> Result<Api, ApiError> {
     let mut generated_ids = BTreeMap::new();
     let paths = BTreeMap::from_iter(paths.iter().filter(|(path, _)| path.starts_with('/')));
     for (path, item) in paths.into_iter().take(PATHS_MAX) {
+        if api.work > WORK_MAX {
+            api.notes.insert(format!(
+                "the schemas are so large that the paths from {path:.80} on were not read"
+            ));
+            break;
+        }
         for method in METHODS {
             let mut writer = Writer::new(document, &mut api);
             let item = writer.resolve(item);
@@ -65,7 +72,8 @@ impl<'a> Request<'a> {
         let response = ["200", "201"].iter().map(|status| &definition["responses"][status]);
         let response =
             writer.resolve(response.into_iter().find(|it| it.is_object()).unwrap_or(&Value::Null));
-        let mut labels = path.split('/').chain(items(&definition["tags"]).iter().map(text));
+        let mut labels =
+            path.split('/').chain(items(&definition["tags"]).iter().take(100).map(text));
         let has_subject = path.contains('{') || body.is_some() && method != "delete";
         let excluded = if labels.any(|it| it.to_lowercase().starts_with("admin")) {
             Some("These are administrative.")

@@ -60,10 +60,14 @@ impl<'a> Writer<'a> {
         let schema = self.resolve(schema);
         let parts = items(&schema["allOf"]).iter().take(ALTERNATIVES_MAX);
         let parts = Vec::from_iter(parts.map(|it| self.resolve(it)).chain([schema]));
-        let is_required =
-            |name: &str| parts.iter().any(|it| items(&it["required"]).iter().any(|it| it == name));
+        let is_required = |name: &str| {
+            parts
+                .iter()
+                .any(|it| items(&it["required"]).iter().take(SCHEMAS_MAX).any(|it| it == name))
+        };
         let fields = parts.iter().filter_map(|it| it["properties"].as_object()).flat_map(Map::iter);
-        let fields = fields.filter(|(name, _)| is_literal(name)).take(SCHEMAS_MAX);
+        let fields = fields.take(SCHEMAS_MAX).filter(|(name, _)| is_literal(name));
+        self.api.work += 1 + fields.clone().count().pow(2) / 16;
         fields.map(|(name, schema)| (&**name, schema, is_required(name))).collect()
     }
 
@@ -103,11 +107,17 @@ impl<'a> Writer<'a> {
 
     fn expand(&mut self, name: &str, schema: &'a Value) -> Option<String> {
         let is_usable = |it: &&Value| it.is_number() || it.is_boolean() || is_literal(text(it));
-        let constants = items(&schema["enum"]).iter().chain([&schema["const"]]).filter(is_usable);
+        let constants = items(&schema["enum"])
+            .iter()
+            .take(SCHEMAS_MAX)
+            .chain([&schema["const"]])
+            .filter(is_usable);
         let constants = Vec::from_iter(constants.take(2 * ALTERNATIVES_MAX).map(Value::to_string));
         let variants = items(&schema["oneOf"]).iter().chain(items(&schema["anyOf"]));
         let is_null = |it: &Value| it["type"] == "null" || *it == json!({ "nullable": true });
-        let variants = Vec::from_iter(variants.filter(|it| !is_null(it)).take(ALTERNATIVES_MAX));
+        let variants = Vec::from_iter(
+            variants.take(SCHEMAS_MAX).filter(|it| !is_null(it)).take(ALTERNATIVES_MAX),
+        );
         let fields = self.fields(schema);
         let kind =
             items(&schema["type"]).iter().find(|it| *it != "null").unwrap_or(&schema["type"]);

@@ -195,7 +195,7 @@ impl<'a> Views<'a> {
         Ok(outcome)
     }
 
-    /// Tries the other nodes if this one refuses it.
+    /// Tries the other nodes if this one refuses it. A read may also have met a passing conflict.
     async fn send_to_any_node(
         &mut self,
         driver: &mut impl PhaseDriver,
@@ -203,7 +203,8 @@ impl<'a> Views<'a> {
         op: &Op,
     ) -> Result<(), Stop> {
         let others = self.observer.nodes().into_iter().filter(|node| *node != first);
-        for node in [first].into_iter().chain(others) {
+        let second_try = self.operations.get(op.f).filter(|it| it.read_only).map(|_| first);
+        for node in [first].into_iter().chain(others).chain(second_try) {
             if !matches!(self.send(driver, node, op).await?, Outcome::Fail(_)) {
                 break;
             }
@@ -351,7 +352,9 @@ impl<'a> Views<'a> {
                 }
             }
         }
-        self.observer.count_transition(&transition);
+        if !earlier.reads.is_empty() {
+            self.observer.count_transition(&transition);
+        }
         self.earlier = Some(earlier);
         Ok(None)
     }

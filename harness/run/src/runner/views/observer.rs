@@ -6,7 +6,7 @@ use crate::verdict::recovery::{excused_nodes, expectation_of_service, final_serv
 use checkers_core::history::{Event, EventType, History, Op, Outcome, Process};
 use checkers_core::reason::Reason;
 use checkers_core::views::agreement::{Answer, Expected, Knowledge, Progress, Reply, View};
-use checkers_core::views::{Difference, Problem, Side, Summary, Transition};
+use checkers_core::views::{Difference, Problem, Side, Summary, TOO_LONG, Transition};
 use checkers_core::words::{quoted, seconds};
 use harness_case::TestCase;
 use std::collections::BTreeMap;
@@ -47,6 +47,9 @@ struct ReadRecord {
     timeouts: u32,
     has_succeeded: bool,
     changes_by_itself: bool,
+    /// Whether it has succeeded since the main phase, and else whether a limit has prevented that.
+    has_late_answer: bool,
+    exceeded_limit: Option<String>,
 }
 
 pub(super) struct Observer<'a> {
@@ -85,6 +88,7 @@ impl<'a> Observer<'a> {
     /// The main phase has ended, and its faults are healed.
     pub(super) fn begin(&mut self, driver: &mut impl PhaseDriver) {
         self.written_ns = driver.now_ns();
+        self.reads.values_mut().for_each(|it| it.has_late_answer = false);
         let history = driver.parts().1.history();
         let (excused, servers) =
             (excused_nodes(self.case, history), final_servers(self.case, history));
@@ -190,16 +194,21 @@ impl<'a> Observer<'a> {
                 let read = &view.reads[cell.0];
                 let record = self.reads.entry(read.f).or_default();
                 let answer = if event.kind == EventType::Ok {
-                    record.has_succeeded = true;
+                    (record.has_succeeded, record.has_late_answer) = (true, true);
                     if let checkers_core::history::Value::Interned(text) = event.value {
                         bytes += history.text(text).len();
                     }
                     Answer::Value(history.datum(event.value).to_json())
                 } else if event.time_ns - history.events()[index].time_ns >= timeout_ns {
                     record.timeouts += 1;
+                    record.exceeded_limit = Some("timeout".to_owned());
                     Answer::Timeout
                 } else {
-                    Answer::Error(event.error.map(|it| history.text(it)).unwrap_or_default().into())
+                    let error = event.error.map(|it| history.text(it)).unwrap_or_default();
+                    if error.ends_with(TOO_LONG) {
+                        record.exceeded_limit = Some(error.to_owned());
+                    }
+                    Answer::Error(error.into())
                 };
                 if bytes > TAKE_BYTES_MAX || now_ns > began_ns + TAKE_NS_MAX {
                     let why = format!(
@@ -447,10 +456,21 @@ impl<'a> Observer<'a> {
         self.last_change(history, EventType::Info).map(|op| self.describe(&op))
     }
 
+    fn stopped_answering(&self) -> impl Iterator<Item = (&&'static str, &ReadRecord)> {
+        self.reads.iter().filter(|(_, it)| it.has_succeeded && !it.has_late_answer)
+    }
+
     /// Views that could not have differed must not pass.
     pub(super) fn require_comparisons(&self, history: &History) -> Result<(), Stop> {
         let left_out = Vec::from_iter(self.known.left_out.iter().map(String::as_str)).join(", ");
-        let (reason, why) = if !self.has_acknowledged_change(history) {
+        let exceeded =
+            self.stopped_answering().find_map(|(f, it)| Some((f, it.exceeded_limit.as_ref()?)));
+        let (reason, why) = if let Some((f, error)) = exceeded {
+            (
+                Reason::NothingCompared,
+                format!("{f} had an answer before the writes, but none after them: {error}"),
+            )
+        } else if !self.has_acknowledged_change(history) {
             (Reason::TooFewOperations, "no call that changes data has succeeded".to_owned())
         } else if self.first_answers.is_some() && !left_out.is_empty() {
             (
@@ -475,6 +495,15 @@ impl<'a> Observer<'a> {
         let names = self.case.node_names();
         let standbys = self.nodes.iter().filter(|node| self.known.is_standby(**node));
         let standbys = standbys.map(|node| names[*node].clone()).collect();
-        Summary { problem, standbys, left_out: self.known.left_out, ..self.summary }
+        let stopped =
+            self.stopped_answering().filter(|_| problem.is_none() && !self.case.has_listed_calls());
+        let stopped_answering = stopped.map(|(f, _)| (*f).to_owned()).collect();
+        Summary {
+            problem,
+            standbys,
+            stopped_answering,
+            left_out: self.known.left_out,
+            ..self.summary
+        }
     }
 }

@@ -67,6 +67,12 @@ impl Shrinker<'_> {
 
     fn remove_calls(&mut self, is_hasty: bool) {
         let Some(calls) = self.recipe.calls.clone() else { return };
+        // Its ends run side by side, whereas halving it takes one run after another.
+        let starts = (1..6).filter_map(|power| calls.entries.len().checked_sub(1 << power));
+        let ends =
+            starts.filter(|it| *it > 0).map(|it| calls.with_entries(calls.entries[it..].to_vec()));
+        self.first_failing(&Vec::from_iter(ends), is_hasty);
+        let Some(calls) = self.recipe.calls.clone() else { return };
         ddmin::minimize(&calls.entries, |removals| {
             let lists = (0..removals.count()).map(|it| calls.with_entries(removals.without(it)));
             self.first_failing(&Vec::from_iter(lists), is_hasty)

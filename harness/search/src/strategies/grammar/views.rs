@@ -16,7 +16,7 @@ use workloads::user_operations::rounds::{ACROSS, IGNORE, ROUNDS};
 pub(super) const ROUNDS_AFTER_FAULTS: &str = "2";
 
 /// A transition waits until the system is quiet, and a comparison of replicas does not.
-const ROUNDS_WITH_TRANSITIONS: (u64, u64) = (4, 12);
+const ROUNDS_WITH_TRANSITIONS: (u64, u64) = (6, 18);
 const ROUNDS_OF_REPLICAS: (u64, u64) = (10, 40);
 
 /// Concurrent calls cannot be replayed in their order, so a case of views has few.

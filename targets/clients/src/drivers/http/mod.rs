@@ -50,6 +50,7 @@ use bytes::Bytes;
 use checkers_core::history::{Datum, Op, Outcome};
 use checkers_core::integrity::is_unreadable;
 use checkers_core::ranges::{self, DELETE, SCAN};
+use checkers_core::views::TOO_LONG;
 use checkers_core::watch;
 use etcd_messages::Decoder;
 use exchange::{BodyEnd, Failed, Protocol, Response, Sender, Target};
@@ -486,7 +487,7 @@ impl Plan {
                 Meaning::Done(_) | Meaning::Unreadable => {
                     oversized(self.interface, op, &String::from_utf8_lossy(heard.body))
                 }
-                _ => silence(self.interface, op, "the response is too long".to_owned()),
+                _ => silence(self.interface, op, TOO_LONG.to_owned()),
             };
         }
         let decode = |mut text: String| {

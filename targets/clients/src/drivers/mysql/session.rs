@@ -6,6 +6,7 @@ use super::super::typed_request::TypedRequest;
 use super::errors::SqlError;
 use crate::answer::text_of_bytes;
 use crate::description::Isolation;
+use checkers_core::views::TOO_LONG;
 use futures_util::FutureExt;
 use mysql_async::consts::StatusFlags;
 use mysql_async::prelude::Queryable;
@@ -239,7 +240,7 @@ impl Session {
                 });
                 rows.push(statements::named_row(columns));
                 if bytes > ANSWER_BYTES_MAX {
-                    return Err(SqlError::Connection("the response is too long".to_owned()));
+                    return Err(SqlError::Connection(TOO_LONG.to_owned()));
                 }
             }
         }

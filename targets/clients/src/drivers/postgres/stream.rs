@@ -4,6 +4,7 @@
 use super::super::login_refused;
 use super::super::tls::Tls;
 use super::super::transport::{Transport, secure};
+use checkers_core::views::TOO_LONG;
 use std::io;
 use std::net::IpAddr;
 use std::pin::Pin;
@@ -72,7 +73,7 @@ impl Reception {
     fn add(&self, bytes: &[u8]) -> io::Result<()> {
         let Counters { bytes_left, last_bytes } = &*self.0;
         let left = bytes_left.load(Ordering::Relaxed).checked_sub(bytes.len());
-        let left = left.ok_or_else(|| io::Error::other("the response is too long"))?;
+        let left = left.ok_or_else(|| io::Error::other(TOO_LONG))?;
         bytes_left.store(left, Ordering::Relaxed);
         let end = &bytes[bytes.len().saturating_sub(size_of::<u64>())..];
         let earlier = last_bytes.load(Ordering::Relaxed);

@@ -126,7 +126,7 @@ pub(super) async fn read_bulk(from: &mut (impl AsyncRead + Unpin), length: u64) 
 }
 
 fn closed() -> NoReply {
-    Error::other("the connection was closed, or the response is too long").into()
+    Error::other(format!("the connection was closed, or {}", checkers_core::views::TOO_LONG)).into()
 }
 
 pub(super) fn malformed(bytes: &[u8]) -> NoReply {
