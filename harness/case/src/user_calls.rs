@@ -5,7 +5,7 @@ use super::resolve::last_value;
 use harness_config::exit::Failure;
 use nemesis::scenario::Scenario;
 use targets::external::SystemFile;
-use targets::external::user_workload::OPERATIONS_OPTION;
+use targets::external::user_workload::{OPERATIONS_OPTION, UserOperation};
 use workloads::call_list::{self, Entry};
 use workloads::user_operations::UserOperations;
 use workloads::user_operations::rounds::{ACROSS, ROUNDS};
@@ -101,7 +101,9 @@ impl TestCase {
         };
         workload.operations.retain(|_, operation| operation.safe);
         let mut operations = workload.operations.values();
-        if !operations.clone().any(|it| it.read_only) || !operations.any(|it| it.changes_data()) {
+        if !operations.clone().any(|it| it.read_only)
+            || !operations.any(UserOperation::changes_data)
+        {
             return Err(Failure::Usage(
                 "a cluster that runs already gets only the operations of [workload] with safe = \
                  true: mark a read-only one, and one that changes only the data of this test"

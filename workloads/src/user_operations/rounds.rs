@@ -171,10 +171,14 @@ impl UserOperations {
         }
     }
 
-    /// Takes over what the calls of a round have saved and used up.
+    /// Keeps the parts of a call's result that other arguments use.
+    pub fn save_from(&mut self, op: &Op, outcome: &Outcome) {
+        self.observe(&Update::Completed { thread: 0, op, outcome });
+    }
+
+    /// Takes over the unique numbers that the calls of a round have used up.
     pub fn end_round(&mut self, round: &Round) {
         self.last_unique = round.operations.last_unique;
-        self.saved.clone_from(&round.operations.saved);
     }
 }
 
@@ -196,6 +200,6 @@ impl Round {
     }
 
     pub fn observe(&mut self, op: &Op, outcome: &Outcome) {
-        self.operations.observe(&Update::Completed { thread: 0, op, outcome });
+        self.operations.save_from(op, outcome);
     }
 }

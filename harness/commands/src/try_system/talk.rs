@@ -15,6 +15,7 @@ use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
+use targets::external::user_workload::UserOperation;
 use targets::external::{SystemFile, is_missing_key};
 use targets_clients::answer::Heard;
 use targets_clients::diagnosis;
@@ -205,7 +206,7 @@ impl<'a> Talk<'a> {
         }
         let done = self.done.iter().filter_map(|f| self.user_operations.as_ref()?.get(f));
         let (reads, writes) =
-            (done.clone().any(|it| it.read_only), done.clone().any(|it| it.changes_data()));
+            (done.clone().any(|it| it.read_only), done.clone().any(UserOperation::changes_data));
         for (_, what) in
             [(reads, "only reads"), (writes, "changes data")].into_iter().filter(|it| !it.0)
         {

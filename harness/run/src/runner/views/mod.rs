@@ -20,6 +20,7 @@ use harness_case::TestCase;
 use nemesis::scenario::Scenario;
 use observer::{Observer, Stop};
 use std::time::Duration;
+use targets::external::user_workload::UserOperation;
 use targets_core::links::NodeId;
 use targets_core::seed::Stream;
 use workloads::call_list::Entry;
@@ -186,9 +187,10 @@ impl<'a> Views<'a> {
         op: &Op,
     ) -> Result<Outcome, Stop> {
         let outcome = self.observer.send(driver, node, op).await?;
-        if self.operations.get(op.f).is_some_and(|it| it.changes_data()) {
+        if self.operations.get(op.f).is_some_and(UserOperation::changes_data) {
             self.earlier = None;
         }
+        self.operations.save_from(op, &outcome);
         if !matches!(outcome, Outcome::Fail(_)) {
             self.sent.push((node, op.clone()));
         }
@@ -403,7 +405,11 @@ impl<'a> Views<'a> {
         for (node, op) in &sent[sent.len().saturating_sub(REPEATED_CALLS_MAX)..] {
             self.send_to_any_node(driver, *node, op).await?;
         }
-        self.compare_replicas(driver, vec![read.clone()], true).await?;
+        // Those calls may have created their data under new ids.
+        let others = self.operations.view(None, &mut self.stream).into_iter();
+        let others = others.filter(|it| it.f == read.f && *it != read);
+        self.compare_replicas(driver, [read.clone()].into_iter().chain(others).collect(), true)
+            .await?;
         // No data can have lived longer than the run.
         driver.wait(age.min(self.case.checks().converge_within)).await;
         let earlier = self.earlier.clone().ok_or(Stop::CutShort)?;

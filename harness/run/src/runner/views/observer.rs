@@ -6,11 +6,13 @@ use crate::verdict::recovery::{excused_nodes, expectation_of_service, final_serv
 use checkers_core::history::{Event, EventType, History, Op, Outcome, Process};
 use checkers_core::reason::Reason;
 use checkers_core::views::agreement::{Answer, Expected, Knowledge, Progress, Reply, View};
+use checkers_core::views::answers::Mismatch;
 use checkers_core::views::{Difference, Problem, Side, Summary, TOO_LONG, Transition};
 use checkers_core::words::{quoted, seconds};
 use harness_case::TestCase;
 use std::collections::BTreeMap;
 use std::time::Duration;
+use targets::external::user_workload::UserOperation;
 use targets_core::links::NodeId;
 use workloads::user_operations::UserOperations;
 
@@ -392,7 +394,7 @@ impl<'a> Observer<'a> {
         };
         Difference {
             call: self.describe(read),
-            path: first.map(|it| it.pointer()).unwrap_or_default(),
+            path: first.map(Mismatch::pointer).unwrap_or_default(),
             field: field.map(|name| quoted(name, 60)),
             sides: sides.map(side),
             transition: None,
@@ -438,7 +440,7 @@ impl<'a> Observer<'a> {
     fn last_change(&self, history: &History, kind: EventType) -> Option<Op> {
         let changes = self.operations.names().into_iter();
         let changes =
-            changes.filter(|f| self.operations.get(f).is_some_and(|it| it.changes_data()));
+            changes.filter(|f| self.operations.get(f).is_some_and(UserOperation::changes_data));
         let changes =
             BTreeMap::from_iter(changes.filter_map(|f| Some((history.symbols.get(f)?, f))));
         let is_wanted = |it: &&Event| it.kind == kind && it.process != Process::NEMESIS;

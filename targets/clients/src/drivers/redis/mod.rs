@@ -298,7 +298,7 @@ impl Dialect for Redis {
         let answer = user_command::send(wire, text).await?;
         if let Some(tap) = tap {
             let heard =
-                answer.as_ref().map_or_else(|why| format!("(error) {why}"), |it| it.to_string());
+                answer.as_ref().map_or_else(|why| format!("(error) {why}"), ToString::to_string);
             tap.note(text.to_owned(), heard);
         }
         Ok(answer)
