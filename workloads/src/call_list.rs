@@ -3,6 +3,7 @@
 //! ```text
 //!   n1: set "SET a 1"        a call: its node, its operation, and its argument as JSON
 //!   n2: commit key 3 [1,2]   the same with a key
+//!   n1?: del "DEL b"         a call that the system may reject
 //!   view get "GET a"         a view with this read
 //!   kill n1                  a step of a scenario, which is healed at once
 //! ```
@@ -23,6 +24,8 @@ pub enum Entry {
     /// If this node refuses it, it goes to the others in turn, since a new cluster may have another
     /// leader.
     Call(NodeId, Op),
+    /// The same for a call that was rejected when the list was recorded.
+    Attempt(NodeId, Op),
     /// It is compared with the previous view, unless a call has changed data in between.
     View(Vec<Op>),
     Step(String),
@@ -51,9 +54,11 @@ pub fn parse(
             return Ok(Entry::View(vec![parse_op(line, read, operations)?]));
         }
         let Some(name) = first_word.strip_suffix(':') else { return Ok(Entry::Step(text.into())) };
+        let call = if name.ends_with('?') { Entry::Attempt } else { Entry::Call };
+        let name = name.strip_suffix('?').unwrap_or(name);
         let node = nodes.iter().position(|it| it == name);
         let node = node.ok_or_else(|| CallListError::UnknownNode { line, name: name.into() })?;
-        Ok(Entry::Call(NodeId(node as u8), parse_op(line, &text[first_word.len()..], operations)?))
+        Ok(call(NodeId(node as u8), parse_op(line, &text[first_word.len()..], operations)?))
     };
     lines.map(entry).collect()
 }
@@ -86,6 +91,7 @@ pub fn print(entries: &[Entry], nodes: &[String]) -> String {
     };
     let line = |entry: &Entry| match entry {
         Entry::Call(node, op) => format!("{}: {}", nodes[usize::from(node.0)], of_op(op)),
+        Entry::Attempt(node, op) => format!("{}?: {}", nodes[usize::from(node.0)], of_op(op)),
         Entry::View(reads) => format!("{VIEW}{}", reads.last().map(of_op).unwrap_or_default()),
         Entry::Step(text) => text.clone(),
     };
@@ -105,7 +111,7 @@ mod tests {
 
     #[test]
     fn a_list_is_printed_as_it_was_written() {
-        let text = "replica: set \"SET a \\\"b\\n\\\"\"\nprimary: set key 3 [1,2]\nprimary: get\n\
+        let text = "replica: set \"SET a \\\"b\\n\\\"\"\nprimary: set key 3 [1,2]\nprimary?: get\n\
                     view get {\"id\":1}\nkill primary";
         assert_eq!(normalized(text).as_deref(), Ok(text));
         assert_eq!(normalized(&text.replace('\n', " \r\n\r\n")).as_deref(), Ok(text));

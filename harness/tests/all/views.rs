@@ -94,6 +94,9 @@ fn a_hunt_reduces_a_bug_to_its_calls_and_verify_replays_them() {
     notes.edit(FILE, " not-replicated", "");
     let (code, text) = tribunal(directory, &words(command));
     assert_eq!(code, 0, "{text}");
+    // A server that has lost the operation has not fixed it.
+    notes.edit("notes.py", r#"name, "rename"]:"#, r#"name, "move"]:"#);
+    assert_eq!(tribunal(directory, &words(command)).0, 2);
 }
 
 #[test]

@@ -47,7 +47,9 @@ impl CallList {
     pub(crate) fn last_change(&self, case: &TestCase) -> Option<&Op> {
         let operations = UserOperations::of(&case.settings()).ok()?;
         self.all().rev().find_map(|entry| match entry {
-            Entry::Call(_, op) if operations.get(op.f)?.changes_data() => Some(op),
+            Entry::Call(_, op) | Entry::Attempt(_, op) if operations.get(op.f)?.changes_data() => {
+                Some(op)
+            }
             _ => None,
         })
     }
@@ -55,7 +57,7 @@ impl CallList {
     /// The operations and faults that cause its failure. Without a view, the last call shows it.
     pub(crate) fn names(&self) -> Vec<String> {
         let name = |entry: &Entry| match entry {
-            Entry::Call(_, op) => Some(op.f.to_owned()),
+            Entry::Call(_, op) | Entry::Attempt(_, op) => Some(op.f.to_owned()),
             Entry::Step(text) => Some(text.clone()),
             Entry::View(_) => None,
         };
@@ -73,6 +75,7 @@ impl CallList {
         };
         let line = |entry: &Entry| match entry {
             Entry::Call(_, op) => call(op),
+            Entry::Attempt(_, op) => call(op) + "  # may fail",
             Entry::View(reads) => {
                 format!("{}  # compared", String::from_iter(reads.iter().map(call)))
             }

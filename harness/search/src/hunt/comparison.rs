@@ -100,7 +100,9 @@ fn without_operations(
 ) -> Option<Recipe> {
     let needed = Vec::from_iter(similar.iter().filter_map(|it| it.needed_operation.as_deref()));
     let mut calls = observed.call_lists().pop().filter(|_| !needed.is_empty())?;
-    calls.entries.retain(|it| !matches!(it, Entry::Call(_, op) if needed.contains(&op.f)));
+    calls.entries.retain(
+        |it| !matches!(it, Entry::Call(_, op) | Entry::Attempt(_, op) if needed.contains(&op.f)),
+    );
     Some(recipe.with_calls(calls, &observed.case))
 }
 

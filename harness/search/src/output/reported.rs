@@ -9,6 +9,7 @@ use crate::findings::finding_record::{Sighting, State};
 use crate::findings::known::{KnownFinding, UNIDENTIFIED};
 use crate::plural::count;
 use crate::state::journal::Journal;
+use checkers_core::views;
 use harness_config::exit::Failure;
 use harness_config::terminal::screen::{harmless, harmless_sentence};
 use harness_config::terminal::{inert, shell};
@@ -136,6 +137,11 @@ impl Finding {
         faults.splice(0..0, self.needed_operation.clone());
         let is_known =
             self.is_minimized && (self.rate.failed > 0 || self.replays) || faults.len() <= 1;
+        // Until views are reduced to calls, the faults between them are not among the causes.
+        let is_known = is_known
+            && (self.symptom.check != views::CHECKER
+                || !self.calls.is_empty()
+                || self.is_minimized && self.rate.failed > 0 && !faults.is_empty());
         (is_known && !self.scenario.is_empty()).then(|| match &faults[..] {
             [] => "without any fault".to_owned(),
             _ if faults.len() > TITLED_FAULTS_MAX => format!("after {} faults", self.causes.len()),

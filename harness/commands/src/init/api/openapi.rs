@@ -75,7 +75,7 @@ impl<'a> Request<'a> {
         let mut labels =
             path.split('/').chain(items(&definition["tags"]).iter().take(100).map(text));
         let has_subject = path.contains('{') || body.is_some() && method != "delete";
-        let excluded = if labels.any(|it| it.to_lowercase().starts_with("admin")) {
+        let excluded = if labels.any(|it| plain_name(it).starts_with("admin")) {
             Some("These are administrative.")
         } else if needs_body && body.is_none() {
             Some("These need a body that is not JSON, or whose schema could not be expanded.")

@@ -41,6 +41,9 @@ const RETRY_PAUSE: Duration = Duration::from_millis(250);
 /// A repetition sends at most so many of the latest calls again.
 const REPEATED_CALLS_MAX: usize = 3000;
 
+/// It then adds so many new ones.
+const FURTHER_CALLS: u64 = 10;
+
 pub(super) struct Views<'a> {
     case: &'a TestCase,
     operations: UserOperations,
@@ -113,13 +116,18 @@ impl<'a> Views<'a> {
         driver: &mut impl PhaseDriver,
         entries: Vec<Entry>,
     ) -> Result<(), Stop> {
-        let mut entries = entries.into_iter().peekable();
+        let (mut entries, mut rejected) = (entries.into_iter().peekable(), None);
         while let Some(entry) = entries.next() {
+            let is_required = matches!(entry, Entry::Call(..));
             let interlude = match entry {
-                Entry::Call(node, op) if self.is_neutral(&op) => Interlude::Neutral(op, vec![node]),
+                Entry::Call(node, op) | Entry::Attempt(node, op) if self.is_neutral(&op) => {
+                    Interlude::Neutral(op, vec![node])
+                }
                 Entry::Step(step) => Interlude::Step(step),
-                Entry::Call(node, op) => {
-                    self.send_to_any_node(driver, node, &op).await?;
+                Entry::Call(node, op) | Entry::Attempt(node, op) => {
+                    if !self.send_to_any_node(driver, node, &op).await? && is_required {
+                        rejected = Some(op.f);
+                    }
                     continue;
                 }
                 Entry::View(reads) => {
@@ -136,7 +144,9 @@ impl<'a> Views<'a> {
                 self.compare_across(driver, &self.on_every_node(interlude)).await?;
             }
         }
-        Ok(())
+        // Equal answers show no fix if a call did not take place.
+        let why = rejected.map(|f| format!("every node rejected a listed call of {f}"));
+        why.map_or(Ok(()), |why| Err(Stop::Problem(Problem::Doubt(Reason::TooFewOperations, why))))
     }
 
     async fn run_rounds(&mut self, driver: &mut impl PhaseDriver) -> Result<(), Stop> {
@@ -197,21 +207,22 @@ impl<'a> Views<'a> {
         Ok(outcome)
     }
 
-    /// Tries the other nodes if this one refuses it. A read may also have met a passing conflict.
+    /// Tries the other nodes if this one refuses it, and says whether one has not. A read may also
+    /// have met a passing conflict.
     async fn send_to_any_node(
         &mut self,
         driver: &mut impl PhaseDriver,
         first: NodeId,
         op: &Op,
-    ) -> Result<(), Stop> {
+    ) -> Result<bool, Stop> {
         let others = self.observer.nodes().into_iter().filter(|node| *node != first);
         let second_try = self.operations.get(op.f).filter(|it| it.read_only).map(|_| first);
         for node in [first].into_iter().chain(others).chain(second_try) {
             if !matches!(self.send(driver, node, op).await?, Outcome::Fail(_)) {
-                break;
+                return Ok(true);
             }
         }
-        Ok(())
+        Ok(false)
     }
 
     /// The calls of a round go to the nodes that have accepted one, once those are known.
@@ -391,6 +402,17 @@ impl<'a> Views<'a> {
         }
     }
 
+    async fn send_again(
+        &mut self,
+        driver: &mut impl PhaseDriver,
+        calls: &[(NodeId, Op)],
+    ) -> Result<(), Stop> {
+        for (node, op) in calls {
+            self.send_to_any_node(driver, *node, op).await?;
+        }
+        Ok(())
+    }
+
     /// Decides whether a transition has caused a change. It has not if the answer also changes
     /// without it, as when data expires. If an indeterminate call could explain the change, it has
     /// to occur again.
@@ -402,8 +424,13 @@ impl<'a> Views<'a> {
         (age, may_be_late): (Duration, bool),
     ) -> Result<bool, Stop> {
         let sent = std::mem::take(&mut self.sent);
-        for (node, op) in &sent[sent.len().saturating_sub(REPEATED_CALLS_MAX)..] {
-            self.send_to_any_node(driver, *node, op).await?;
+        let sent = &sent[sent.len().saturating_sub(REPEATED_CALLS_MAX)..];
+        self.send_again(driver, sent).await?;
+        // The same calls may end with the same data, which would not show that they apply late.
+        if !self.case.has_listed_calls() {
+            let mut round = self.operations.begin_round(&mut self.stream);
+            round.length = FURTHER_CALLS;
+            self.send_calls(driver, &mut round).await?;
         }
         // Those calls may have created their data under new ids.
         let others = self.operations.view(None, &mut self.stream).into_iter();
@@ -415,14 +442,17 @@ impl<'a> Views<'a> {
         let earlier = self.earlier.clone().ok_or(Stop::CutShort)?;
         let why = if self.observer.has_changed(driver, &earlier).await? {
             self.observer.leave_out_across_transitions(read.f);
-            "it also changes by itself"
+            "it also changes by itself; if writes apply late, increase --settle"
         } else if !may_be_late {
             return Ok(true);
         } else if matches!(interlude, Interlude::Step(it) if !transitions::can_be_repeated(it)) {
             return Err(Stop::CutShort);
-        } else if self.find_change(driver, interlude).await?.is_some() {
-            return Ok(true);
         } else {
+            self.send_again(driver, sent).await?;
+            self.compare_replicas(driver, vec![read], true).await?;
+            if self.find_change(driver, interlude).await?.is_some() {
+                return Ok(true);
+            }
             "an indeterminate call may have taken effect late"
         };
         self.observer.summary.dismissed.insert(format!("`{}` ({why})", difference.call));

@@ -483,6 +483,11 @@ impl<'a> Observer<'a> {
             let why =
                 "no read had another answer after the writes than before; they need the same pools";
             (Reason::NothingCompared, why.to_owned())
+        } else if self.summary.replica_comparisons == 0
+            && self.reads.values().all(|it| it.changes_by_itself)
+        {
+            let why = "every read also changes by itself; if writes apply late, increase --settle";
+            (Reason::NeverQuiet, why.to_owned())
         } else if self.summary.replica_comparisons == 0 && self.summary.transitions.is_empty() {
             let why = "the views had no replica, neutral operation or restart to be compared across; \
                        add one, such as --set across=kill";

@@ -326,6 +326,9 @@ impl Grammar {
             }
             Form::Plan => self.plan(&mut writer, &mut draft.spec),
         }
+        if row.form != Form::Recording {
+            writer.add_transition(&case, &mut draft.spec);
+        }
         if row.form != Form::Plan {
             // Any fault may restart a node, and any event may come as late as it can.
             let longest_wait_ms = |step: &StepKind| match step {

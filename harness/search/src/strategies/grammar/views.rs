@@ -60,10 +60,28 @@ pub(super) fn avoid(known: &[KnownDifference], spec: &mut CaseSpec, stream: &mut
 impl Writer<'_> {
     /// Nothing if the views would have nothing to be compared across.
     pub(super) fn write_views(&mut self, case: &TestCase, spec: &mut CaseSpec) -> Option<()> {
-        let operations = UserOperations::of(&case.settings()).ok()?;
-        let has_neutral =
-            operations.names().iter().any(|f| operations.get(f).is_some_and(|it| it.neutral));
-        let has_replicas = case.client_nodes() > 1 && case.checks().enforces("convergence");
+        let (has_neutral, needs_fault) = (has_neutral_operation(case), needs_transition(case));
+        let has_fault = needs_fault || self.picker.stream.below(2) == 0;
+        let across = self.draw_transition(case).filter(|_| has_fault);
+        (across.is_some() || !needs_fault).then_some(())?;
+        let (fewest, most) = match across.is_some() || has_neutral {
+            true => ROUNDS_WITH_TRANSITIONS,
+            false => ROUNDS_OF_REPLICAS,
+        };
+        set_unless_given(spec, ROUNDS, &self.picker.stream.spread(fewest, most).to_string());
+        set_unless_given(spec, ACROSS, across.unwrap_or("none"));
+        self.steps = vec![StepKind::Wait { ms: MAIN_PHASE_MS }];
+        Some(())
+    }
+
+    /// Gives a case of another kind something to compare across, in case it has no crash.
+    pub(super) fn add_transition(&mut self, case: &TestCase, spec: &mut CaseSpec) {
+        if let Some(across) = needs_transition(case).then(|| self.draw_transition(case)).flatten() {
+            set_unless_given(spec, ACROSS, across);
+        }
+    }
+
+    fn draw_transition(&mut self, case: &TestCase) -> Option<&'static str> {
         let is_permitted = |name: &&str| {
             let step = StepKind::parse(&format!("{name} all"), &self.roster);
             step.is_some_and(|it| {
@@ -74,17 +92,16 @@ impl Writer<'_> {
                 && !self.profile.is_exclusive
         };
         let permitted = Vec::from_iter(TRANSITIONS.into_iter().filter(is_permitted));
-        let stream = &mut self.picker.stream;
-        let needs_fault = !has_neutral && !has_replicas || stream.below(2) == 0;
-        let across = stream.pick(&permitted).filter(|_| needs_fault);
-        (across.is_some() || has_neutral || has_replicas).then_some(())?;
-        let (fewest, most) = match across.is_some() || has_neutral {
-            true => ROUNDS_WITH_TRANSITIONS,
-            false => ROUNDS_OF_REPLICAS,
-        };
-        set_unless_given(spec, ROUNDS, &stream.spread(fewest, most).to_string());
-        set_unless_given(spec, ACROSS, across.unwrap_or(&"none"));
-        self.steps = vec![StepKind::Wait { ms: MAIN_PHASE_MS }];
-        Some(())
+        self.picker.stream.pick(&permitted).copied()
     }
+}
+
+fn has_neutral_operation(case: &TestCase) -> bool {
+    let operations = UserOperations::of(&case.settings());
+    operations.is_ok_and(|all| all.names().iter().any(|f| all.get(f).is_some_and(|it| it.neutral)))
+}
+
+fn needs_transition(case: &TestCase) -> bool {
+    let has_replicas = case.client_nodes() > 1 && case.checks().enforces("convergence");
+    case.compares_views() && !has_replicas && !has_neutral_operation(case)
 }
