@@ -1,3 +1,5 @@
+//! Views of systems whose answers are functions of the node and the time.
+
 use super::agreement::{Answer, Expected, Knowledge, Progress, Reply, View};
 use super::answers::{Exclusions, Variation};
 use crate::history::{Datum, Op};

@@ -1,3 +1,5 @@
+//! The operations that descriptions give, and what hostile descriptions cannot do.
+
 use super::{Api, ApiError, openapi, redis};
 use serde_json::{Value, json};
 use targets::external::SystemFile;

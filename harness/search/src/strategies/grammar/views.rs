@@ -37,8 +37,8 @@ impl KnownDifference {
     }
 }
 
-/// A case ends at its first difference, so it goes without either the operation or the field of each
-/// known one. Each of the two hides only some of the other bugs.
+/// A case ends at its first difference, so it goes without either the operation or the field of
+/// each known one. Each of the two hides only some of the other bugs.
 pub(super) fn avoid(known: &[KnownDifference], spec: &mut CaseSpec, stream: &mut Stream) {
     let (mut operations, mut fields) = (BTreeSet::new(), BTreeSet::new());
     for KnownDifference { operation, field } in known {
