@@ -47,18 +47,15 @@ fn an_openapi_document_gives_requests_that_share_their_pools() {
     let enabled =
         Vec::from_iter(tables.lines().filter(|it| !it.starts_with('#') && it.contains('=')));
     let expected = [
+        r#"name = ["a", "b", "c"]"#,
         r#"tasks-id = { saved = "tasks-id" }"#,
         r#"title = ["a", "b", "c"]"#,
+        r#"to = ["a", "b", "c"]"#,
         r#"add-task = { send = "POST /v1/tasks", body = '{"title": "{title}"{one-of:, "state": "new"|}}', saves = { tasks-id = "/id" } }"#,
         r#"delete-tasks-id = { send = "DELETE /v1/tasks/{tasks-id}" }"#,
         r#"get-tasks = { send = "GET /v1/tasks?title={title}", read-only = true }"#,
     ];
-    assert_eq!(
-        Vec::from_iter(
-            enabled.into_iter().filter(|it| !it.starts_with(['n', 't']) || expected.contains(it))
-        ),
-        expected
-    );
+    assert_eq!(enabled, expected);
     for name in ["delete-tasks", "post-hooks", "delete-admin-users-name", "post-shutdown"] {
         assert!(tables.contains(&format!("\n# {name} = ")), "{name}: {tables}");
     }

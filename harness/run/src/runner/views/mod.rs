@@ -32,6 +32,10 @@ const ROUNDS_BY_DEFAULT: u32 = 6;
 /// A transition costs a wait for a quiet system, so replicas have one in only every so many rounds.
 const ROUNDS_PER_TRANSITION: usize = 3;
 
+/// The calls begin when the run is so old. A replica that joins later copies their result, and so
+/// hides a call that is not replicated.
+const JOIN_TIME: Duration = Duration::from_secs(2);
+
 /// A slow system gets fewer calls in a round.
 const ROUND_NS_MAX: u64 = 2_000_000_000;
 
@@ -87,6 +91,9 @@ impl<'a> Views<'a> {
 
     /// Nothing if the run compares no views.
     pub(super) async fn run(mut self, driver: &mut impl PhaseDriver) -> Option<Summary> {
+        if self.case.spec.nodes > 1 {
+            driver.wait(JOIN_TIME.saturating_sub(Duration::from_nanos(driver.now_ns()))).await;
+        }
         self.observer.begin(driver);
         let result = match self.case.listed_calls() {
             Some(entries) => self.follow_list(driver, entries).await,
