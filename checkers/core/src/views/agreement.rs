@@ -152,6 +152,8 @@ pub struct View {
     deadline_ns: u64,
     /// When a write was last sent, or a shape last changed.
     disturbed_ns: u64,
+    /// When a read last came to agree.
+    improved_ns: u64,
     attempts: u32,
     open_before: usize,
     asked: Vec<usize>,
@@ -167,6 +169,7 @@ impl View {
             began_ns: wait_ns.0,
             deadline_ns: wait_ns.1,
             disturbed_ns: written_ns,
+            improved_ns: 0,
             attempts: 0,
             open_before: usize::MAX,
             asked: Vec::new(),
@@ -288,6 +291,9 @@ impl View {
         }
         self.attempts += 1;
         let has_improved = open.len() < std::mem::replace(&mut self.open_before, open.len());
+        if has_improved && self.attempts > 3 {
+            self.improved_ns = now_ns;
+        }
         if self.attempts > 2 && !has_improved {
             // Other open reads may have an answer that is long out of date.
             let current = Vec::from_iter(self.asked.iter().copied().filter(|it| open.contains(it)));
@@ -325,7 +331,10 @@ impl View {
             let is_changing = |it: &Cell| it.changed_ns > halfway_ns || !it.is_repeated;
             self.compared(known).find(|(at, _)| is_changing(&self.cells[read][*at]))
         };
-        let steady = reads.iter().copied().filter(|read| changing_node(*read).is_none());
+        // A node that is still catching up has some answers that happen to be steady.
+        let is_quiet = self.disturbed_ns.max(self.improved_ns) <= halfway_ns;
+        let steady =
+            reads.iter().copied().filter(|read| is_quiet && changing_node(*read).is_none());
         let mut timed_out = None;
         for (read, sides) in
             steady.filter_map(|it| Some((it, self.disagreement(it, expected, known)?)))

@@ -154,11 +154,18 @@ impl Difference {
 
     pub fn sentence(&self) -> String {
         let part = |side: &Side| match side.answer.as_ref().map(|it| it.pointer(&self.path)) {
-            Ok(Some(part)) => quoted(&part.to_string(), QUOTED_CHARS_MAX),
+            Ok(Some(part)) => part.to_string(),
             Ok(None) => "nothing".to_owned(),
-            Err(error) => format!("the error \"{}\"", quoted(error, QUOTED_CHARS_MAX)),
+            Err(error) => format!("the error \"{error}\""),
         };
-        let ([one, other], [first, second]) = (self.sides.each_ref().map(part), &self.sides);
+        let (parts, [first, second]) = (self.sides.each_ref().map(part), &self.sides);
+        // Long answers are quoted from a little before the place where they differ.
+        let equal = parts[0].chars().zip(parts[1].chars()).take_while(|(a, b)| a == b).count();
+        let skipped = equal.saturating_sub(QUOTED_CHARS_MAX / 2);
+        let [one, other] = parts.map(|part| {
+            let rest = quoted(&String::from_iter(part.chars().skip(skipped)), QUOTED_CHARS_MAX);
+            if skipped > 0 { format!("...{rest}") } else { rest }
+        });
         let (call, waited) = (quoted(&self.call, QUOTED_CHARS_MAX), self.waited_ms * 1_000_000);
         let place = match self.path.as_str() {
             "" => String::new(),

@@ -16,6 +16,15 @@ fn value(json: Value) -> Answer {
 
 /// Takes a view of two nodes within ten seconds. Its first read always has the same answer.
 fn take(system: System, earlier: Option<&View>, known: &mut Knowledge) -> (Progress, View) {
+    take_with(|_, _| value(json!(0)), system, earlier, known)
+}
+
+fn take_with(
+    first: System,
+    system: System,
+    earlier: Option<&View>,
+    known: &mut Knowledge,
+) -> (Progress, View) {
     let reads = ["control", "read"].map(|f| Op { f, key: None, value: Datum::Nil });
     let (mut view, mut now_ns) = (View::new(reads.into(), vec![0, 1], 0, (0, 10_000 * MS)), 0);
     loop {
@@ -26,7 +35,7 @@ fn take(system: System, earlier: Option<&View>, known: &mut Knowledge) -> (Progr
             };
         now_ns += pause_ns + MS;
         for (read, node) in reads.into_iter().flat_map(|read| [(read, 0), (read, 1)]) {
-            let answer = if read == 0 { value(json!(0)) } else { system(node, now_ns / MS) };
+            let answer = [first, system][read](node, now_ns / MS);
             view.observe((read, node), Reply { index: 0, answer }, now_ns, known);
         }
     }
@@ -98,4 +107,12 @@ fn exclusions_apply_to_their_operation_only() {
     assert_eq!(exclusions.apply("get", &one), one);
     let wrong = json!({ "rows": [["b", 3], ["c", 4]], "meta": { "count": 2 } });
     assert_ne!(exclusions.apply("list", &one), exclusions.apply("list", &wrong));
+}
+
+#[test]
+fn a_steady_difference_does_not_count_while_its_node_catches_up() {
+    let replay: System =
+        |node, ms| value(json!(vec![0; if node == 0 { 99 } else { ms as usize / 500 }]));
+    let (end, _) = take_with(replay, |node, _| value(json!(node)), None, &mut Knowledge::default());
+    assert!(matches!(end, Progress::StillChanging { read: 0, node: 1 }), "{end:?}");
 }
