@@ -22,6 +22,9 @@ const NEUTRAL: [&str; 3] = ["bgrewriteaof", "bgsave", "save"];
 /// `XINFO STREAM` also describes the memory and the clock of its node, and no tip says so.
 const STREAM_INTERNALS: &str = r#"ignore = ["radix-tree-keys", "radix-tree-nodes", "seen-time", "active-time", "/groups/*/pending/*/2", "/groups/*/consumers/*/pending/*/1"]"#;
 
+/// The same for `ARINFO`.
+const ARRAY_INTERNALS: &str = r#"ignore = ["slices", "directory-size", "super-dir-entries", "dense-slices", "sparse-slices", "avg-dense-size", "avg-dense-fill", "avg-sparse-size"]"#;
+
 pub(super) fn describe(docs: &Value, entries: &Value) -> Api {
     let entries = items(entries).iter().flat_map(|it| items(&it[SUBCOMMANDS]).iter().chain([it]));
     let entries = BTreeMap::from_iter(entries.map(|entry| (text(&entry[0]), entry)));
@@ -80,6 +83,7 @@ fn operation(name: &str, doc: &Value, entry: &Value, api: &mut Api) -> Option<Op
         (is_read_only && has(&entry[TIPS], "nondeterministic_output_order"), "unordered = true"),
         (NEUTRAL.contains(&name), "neutral = true"),
         (name == "xinfo|stream", STREAM_INTERNALS),
+        (name == "arinfo", ARRAY_INTERNALS),
     ];
     Some(Operation {
         name: name.to_owned(),
