@@ -1,5 +1,6 @@
 //! The protocol of MySQL and MariaDB. The packets of each command are numbered from 0, so its
-//! reply begins with number 1. A result set is reported with its first row.
+//! reply begins with number 1. A reply ends with its last result, which has the state of the
+//! transaction.
 
 use super::buffer::{Buffer, little_endian};
 use super::message::{Detection, Event, Framer, Framing, Outcome, Unreadable};
@@ -21,6 +22,10 @@ const HANDSHAKES: [u8; 6] = [0x02, 0x0e, 0x11, 0x1a, 0x1b, 0x1f];
 const UNREADABLE_CAPABILITIES: usize = 0x0800 | 0x20 | 1 << 26;
 const IN_TRANSACTION: u8 = 1;
 const AUTOCOMMIT: u8 = 2;
+const MORE_RESULTS: u8 = 8;
+const CURSOR_EXISTS: u8 = 0x40;
+/// A packet of this length is continued by the next one.
+const PACKET_BYTES_MAX: usize = 0xff_ffff;
 /// MariaDB's id of the statement that was prepared last.
 const LAST_PREPARED: &[u8] = &[0xff; 4];
 const PIPELINED_MAX: usize = 4096;
@@ -50,8 +55,21 @@ struct MySql {
     /// The commands without a reply.
     unanswered: VecDeque<u8>,
     replies: u64,
-    /// If a result set has no row yet: whether the end of its columns was marked.
-    result_set: Option<bool>,
+    expected: Expected,
+    /// Whether the current reply has returned or changed a row.
+    has_data: bool,
+    is_packet_continued: bool,
+}
+
+/// What the server sends next.
+#[derive(Clone, Copy, Default, PartialEq)]
+enum Expected {
+    #[default]
+    Reply,
+    /// Of a procedure or of several statements, or after the upload of a file.
+    FurtherResult,
+    Columns,
+    Rows,
 }
 
 fn next_packet(buffer: &mut Buffer, data: &mut &[u8]) -> Framing<Option<Vec<u8>>> {
@@ -61,6 +79,14 @@ fn next_packet(buffer: &mut Buffer, data: &mut &[u8]) -> Framing<Option<Vec<u8>>
 /// The rest of the data after a length-encoded integer.
 fn skip_integer(data: &[u8]) -> Option<&[u8]> {
     data.get([1, 3, 4, 9, 1][usize::from(data.first()?.saturating_sub(0xfb))]..)
+}
+
+/// The low byte of the status in an OK packet, or in the EOF packet that older clients get.
+fn status_of(payload: &[u8]) -> Option<u8> {
+    match payload {
+        [0xfe, _, _, status, _] => Some(*status),
+        _ => skip_integer(payload.get(1..)?).and_then(skip_integer)?.first().copied(),
+    }
 }
 
 impl MySql {
@@ -80,25 +106,50 @@ impl MySql {
         }
     }
 
-    fn begin_reply(&mut self, payload: &[u8], events: &mut Vec<Event>) -> Option<Outcome> {
-        Some(match (*self.unanswered.front()?, payload) {
-            (_, [0xff, ..]) => Outcome::Error,
-            (PREPARE, _) => {
+    /// Returns the outcome if this packet ends the reply.
+    fn read_result(&mut self, payload: &[u8], events: &mut Vec<Event>) -> Option<Outcome> {
+        let (command, status) = (*self.unanswered.front()?, status_of(payload));
+        let has_flag = |flag: u8| status.is_some_and(|it| it & flag != 0);
+        let begins_result = matches!(self.expected, Expected::Reply | Expected::FurtherResult);
+        self.expected = match (self.expected, payload) {
+            // MariaDB reports the progress of a statement with this error code.
+            (Expected::Reply, [0xff, 0xff, 0xff, ..]) => Expected::FurtherResult,
+            (expected, [0xff, 0xff, 0xff, ..]) => expected,
+            (_, [0xff, ..]) => return Some(Outcome::Error),
+            _ if command == PREPARE => {
                 self.session.rename(LAST_PREPARED, payload.get(1..5));
-                Outcome::Empty
+                return Some(Outcome::Empty);
             }
-            (_, [0, rows @ ..]) => {
-                if let Some([status, ..]) = skip_integer(rows).and_then(skip_integer) {
-                    self.note_status(*status, events);
-                }
-                if rows.starts_with(&[0]) { Outcome::Empty } else { Outcome::Data }
+            (_, [0, rows @ ..]) if begins_result => {
+                self.has_data |= !rows.starts_with(&[0]);
+                return self.end_result(status, events);
             }
-            (QUERY | EXECUTE | BULK_EXECUTE, _) => {
-                self.result_set = Some(false);
+            _ if ![QUERY, EXECUTE, BULK_EXECUTE].contains(&command) => return Some(Outcome::Data),
+            // The server asks for the file of `LOAD DATA LOCAL`.
+            (_, [0xfb, ..]) if begins_result => Expected::FurtherResult,
+            _ if begins_result => Expected::Columns,
+            (Expected::Columns, [3, b'd', b'e', b'f', ..]) => Expected::Columns,
+            (Expected::Columns, [0xfe, _, _, _, _]) if !has_flag(CURSOR_EXISTS) => Expected::Rows,
+            // Only a row that needs several packets begins like the end of the rows.
+            (_, [0xfe, ..]) if !self.is_packet_continued => return self.end_result(status, events),
+            _ => {
+                self.has_data = true;
+                Expected::Rows
+            }
+        };
+        None
+    }
+
+    fn end_result(&mut self, status: Option<u8>, events: &mut Vec<Event>) -> Option<Outcome> {
+        match status {
+            Some(status) if status & MORE_RESULTS != 0 => {
+                self.expected = Expected::FurtherResult;
                 return None;
             }
-            _ => Outcome::Data,
-        })
+            Some(status) => self.note_status(status, events),
+            None => {}
+        }
+        Some(if self.has_data { Outcome::Data } else { Outcome::Empty })
     }
 }
 
@@ -140,16 +191,15 @@ impl Framer for MySql {
 
     fn read_server(&mut self, data: &mut &[u8], events: &mut Vec<Event>) -> Framing {
         let Some(packet) = next_packet(&mut self.server, data)? else { return Ok(()) };
-        let outcome = match (self.result_set, &packet[4..]) {
-            (None, payload) if packet[3] == 1 => self.begin_reply(payload, events),
-            (None, _) | (Some(false), [3, b'd', b'e', b'f', ..]) => None,
-            (Some(false), [0xfe, _, _, _, _]) => self.result_set.replace(true).and(None),
-            (_, [0xfe, ..]) => Some(Outcome::Empty),
-            _ => Some(Outcome::Data),
-        };
-        if let Some(outcome) = outcome {
+        let is_continued = little_endian(&packet[..3]) == PACKET_BYTES_MAX;
+        let is_continuation = std::mem::replace(&mut self.is_packet_continued, is_continued);
+        if is_continuation || self.expected == Expected::Reply && packet[3] != 1 {
+            return Ok(());
+        }
+        if let Some(outcome) = self.read_result(&packet[4..], events) {
             self.unanswered.pop_front();
-            (self.result_set, self.replies) = (None, self.replies + 1);
+            (self.expected, self.has_data) = (Expected::Reply, false);
+            self.replies += 1;
             events.push(Event::Reply(self.replies, outcome));
         }
         Ok(())

@@ -67,7 +67,7 @@ impl Statement {
         let is_word = |at: usize| tokens.get(at).is_some_and(|it| !["(", ")"].contains(it));
         let mut start = (0..tokens.len()).find(|at| is_word(*at))?;
         // MariaDB's way to give one statement its own settings.
-        if upper[start..].starts_with(&["SET".to_owned(), "STATEMENT".to_owned()]) {
+        if upper[start] == "SET" && upper.get(start + 1).is_some_and(|it| it == "STATEMENT") {
             let end_of_settings = upper.iter().position(|it| it == "FOR")?;
             start = (end_of_settings + 1..tokens.len()).find(|at| is_word(*at))?;
         }

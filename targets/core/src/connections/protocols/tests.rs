@@ -149,25 +149,36 @@ fn mysql() -> Sample {
         [Vec::new(), packets(0, b"\n8.0.1\0")],
         [packets(1, b"\0\x02\0\0"), packets(2, b"\0")],
     ];
-    let commands: [[&[u8]; 2]; 12] = [
+    let commands: [[&[u8]; 2]; 17] = [
         [b"\x0e", b"\0\0\0\x02\0"],
         [b"\x7b\x01", b"\0\0\0\x02\0"],
         [b"\x16INSERT INTO logs VALUES (?)", b"\0\x06\0\0\0|\x03def"],
         [b"\xfa\x06\0\0\0", b"\0\x02\0\x02\0"],
-        [b"\x03SELECT 'a\\' FROM secret' FROM `jobs`", b"\x01|\x03def|\xfe\0\0\0\0|\xfe\0\0\0\0"],
-        [b"\x03SELECT 'b' FROM `jobs`", b"\x01|\x03def|\x01b|\xfe\0\0\0\0\0\0"],
+        [
+            b"\x03SELECT 'a\\' FROM secret' FROM `jobs`",
+            b"\x01|\x03def|\xfe\0\0\x02\0|\xfe\0\0\x02\0",
+        ],
+        [b"\x03SELECT 'b' FROM `jobs`", b"\x01|\x03def|\x01b|\xfe\0\0\x02\0\0\0"],
         [b"\x03SET autocommit = 0", b"\0\0\0\0\0"],
         [b"\x03DELETE FROM logs", b"\0\x01\0\x01\0"],
         [b"\x03DROP TABLE logs", b"\0\0\0\0\0"],
         [b"\x16UPDATE jobs SET a = ?", b"\0\x07\0\0\0|\x03def"],
         [b"\x17\x07\0\0\0", b"\0\x01\0\x01\0"],
         [b"\x03COMMIT", b"\0\0\0\0\0"],
+        [b"\x03SELECT 1", b"\x01|\x03def|\x011|\xfe\0\0\0\0\0\0"],
+        [b"\x03LOAD DATA LOCAL INFILE 'a' INTO TABLE logs", b"\xfba|\0\x01\0\x01\0"],
+        [b"\x03CALL peek()", b"\x01|\x03def|\x01a|\xfe\0\0\x09\0\0\0|\0\0\0\x01\0"],
+        [b"\x03CALL pay()", b"\x01|\x03def|\xfe\0\0\x09\0|\0|\xfe\0\0\x09\0|\0\0\0\0\0"],
+        [b"\x03OPTIMIZE TABLE logs", b"\xff\xff\xff\x01|\x01|\x03def|\x01a|\xfe\0\0\0\0\0\0"],
     ];
     exchanges.extend(commands.map(|[command, reply]| [packets(0, command), packets(1, reply)]));
-    let steps = "COMMIT of UPDATE jobs 1/1, DELETE logs (first in a transaction) 1/0, \
-        DROP (in a transaction) 1/1, INSERT logs 1/1, PREPARE 0/0, SELECT jobs 1/2, SET 0/0, \
+    let steps = "CALL pay (in a transaction) 1/1, CALL peek (in a transaction) 0/0, \
+        COMMIT of UPDATE jobs 1/1, DELETE logs (first in a transaction) 1/0, \
+        DROP (in a transaction) 1/1, INSERT logs 1/1, LOAD (first in a transaction) 1/0, \
+        OPTIMIZE (first in a transaction) 1/1, PREPARE 0/0, SELECT jobs 1/2, \
+        SELECT value (first in a transaction) 1/0, SET 0/0, \
         UPDATE jobs (first in a transaction) 1/0, command 0x7b 1/1, other commands 0/0";
-    Sample { exchanges, sequential: 12, is_multiplexed: false, steps }
+    Sample { exchanges, sequential: 19, is_multiplexed: false, steps }
 }
 
 fn kafka() -> Sample {
