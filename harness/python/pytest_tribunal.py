@@ -7,11 +7,13 @@ that an old version of pytest or Python lacks.
 from __future__ import annotations
 
 import _thread
+import ast
 import contextlib
 import functools
 import gc
 import inspect
 import json
+import linecache
 import os
 import shlex
 import shutil
@@ -20,10 +22,11 @@ import subprocess
 import sys
 import sysconfig
 import tempfile
+import threading
 import time
 import traceback
 import unittest
-from collections.abc import Callable, Generator, Iterator
+from collections.abc import Callable, Generator, Iterable, Iterator
 from pathlib import Path
 from types import FrameType
 from typing import Any
@@ -40,6 +43,7 @@ _FRAMES_MAX = 12
 _STACK_LINES_MAX = 80
 _EXCEPTIONS_MAX = 20
 _LINES_MAX = 1000
+_SOURCES_MAX = 100
 _ASSERTIONS = (AssertionError, pytest.fail.Exception)
 
 
@@ -195,6 +199,51 @@ def _describe_stacks(test_thread: int, test_path: str) -> list[str]:
     return [it.encode(errors="replace").decode() for it in lines[:_STACK_LINES_MAX]]
 
 
+def _is_result_of_future(error: BaseException) -> bool:
+    """A connection may raise a stored error too, but only for a further call."""
+    task_type = getattr(sys.modules.get("asyncio"), "Task", ())
+    future_type = getattr(sys.modules.get("concurrent.futures"), "Future", ())
+    futures = (it for it in gc.get_objects() if issubclass(type(it), (task_type, future_type)))
+    return any(getattr(it, "_exception", None) is error for it in futures)
+
+
+def _variables(nodes: Iterable[ast.AST]) -> set[str]:
+    parts = [part for node in nodes for part in ast.walk(node)]
+    names = {it.id for it in parts if isinstance(it, ast.Name) and it.id != "self"}
+    return names | {f".{it.attr}" for it in parts if isinstance(it, ast.Attribute)}
+
+
+def _own_parts(statement: ast.AST) -> tuple[list[ast.expr], list[ast.expr]]:
+    """Returns what a statement assigns and what it evaluates, without the statements inside it."""
+    items = getattr(statement, "items", [])
+    targets = [*getattr(statement, "targets", []), getattr(statement, "target", None)]
+    targets += [it.optional_vars for it in items]
+    parts = [*ast.iter_child_nodes(statement), *(it.context_expr for it in items)]
+    values = [it for it in parts if isinstance(it, ast.expr) and it not in targets]
+    return [it for it in targets if it is not None], values
+
+
+def _source_lines(tree: ast.AST, line: int, includes_itself: bool) -> list[range]:
+    """Returns the lines of the statements whose results decide the statement at this line."""
+
+    def lines_of(statement: ast.stmt) -> range:
+        ends = [it.end_lineno or 0 for it in _own_parts(statement)[1]]
+        return range(statement.lineno, max([statement.lineno, *ends]) + 1)
+
+    statements = [it for it in ast.walk(tree) if isinstance(it, ast.stmt)]
+    around = [it for it in statements if it.lineno <= line <= (it.end_lineno or 0)]
+    functions = [it for it in around if isinstance(it, (ast.FunctionDef, ast.AsyncFunctionDef))]
+    if functions:
+        statements = [it for it in ast.walk(functions[-1]) if isinstance(it, ast.stmt)]
+    own = [it for it in around if line in lines_of(it)]
+    sources = own + [it for it in around if isinstance(it, (ast.If, ast.While))]
+    assigned = [(it, _variables(_own_parts(it)[0])) for it in statements]
+    for source in sources:  # The list grows until it has the sources of all sources.
+        read = _variables(_own_parts(source)[1])
+        sources += [it for it, names in assigned if names & read and it not in sources]
+    return [lines_of(it) for it in sources if includes_itself or it not in own]
+
+
 class _ExploredTest:
     """Announces the body of the one test of this process, and repeats it when it is told to."""
 
@@ -210,9 +259,17 @@ class _ExploredTest:
         self._lines_reached_ns: dict[int, int] = {}
         # The latest time of each kind of trace event, by the frame's id and its line.
         self._event_times_ns: dict[tuple[str, int, int], int] = {}
+        # By the frame's id: its current line, and when each line first began and last ended.
+        self._current_lines: dict[int, int] = {}
+        self._line_spans_ns: dict[tuple[int, int], list[int]] = {}
+        # By the ids of an exception and of its first frame: when the test's statement began during
+        # which it was raised.
+        self._origins_ns: dict[tuple[int, int], int] = {}
+        self._statement_began_ns = 0
         self._code: object = None
         self._last_line: int | None = None
         self._earlier_tracer: Any = None
+        self._earlier_thread_tracer: Any = None
         self._body_lock: Any = None
         self._failed_subtest: dict[str, object] | None = None
         self._is_running = self._has_body_passed = self._has_failed_teardown = False
@@ -333,6 +390,9 @@ class _ExploredTest:
             arguments = (self._body_lock, order["watch"]["milliseconds"] / 1000, _thread.get_ident())
             _thread.start_new_thread(self._watch, arguments)
         self._lines_reached_ns, self._event_times_ns, self._earlier_tracer = {}, {}, sys.gettrace()
+        self._current_lines, self._line_spans_ns, self._origins_ns = {}, {}, {}
+        self._earlier_thread_tracer = getattr(threading, "_trace_hook", None)
+        threading.settrace(self._trace_origins)
         sys.settrace(self._trace)
 
     def _watch(self, body_lock: Any, seconds: float, test_thread: int) -> None:
@@ -340,11 +400,24 @@ class _ExploredTest:
             command = self._command("hangs", {"stack": _describe_stacks(test_thread, self._path)})
             self._start(command, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL).wait()
 
-    def _trace(self, frame: FrameType, event: str, _: object) -> Any:
+    def _trace_origins(self, frame: FrameType, event: str, argument: Any) -> Any:
+        """Notes when each exception arises, since a future may hand it to the test much later."""
+        if event == "call":
+            frame.f_trace_lines = False
+        elif event == "exception" and argument[2] is not None and argument[2].tb_next is None:
+            self._origins_ns[id(argument[1]), id(frame)] = self._statement_began_ns
+        return self._trace_origins
+
+    def _trace(self, frame: FrameType, event: str, argument: Any) -> Any:
         """Notes when each statement begins and raises, which shows whether it got past a fault."""
+        if frame.f_code.co_filename != self._path:
+            return self._trace_origins(frame, event, argument)
         if event in ("line", "exception"):
             self._event_times_ns[event, id(frame), frame.f_lineno] = self._now_ns()
-        if event == "line":
+        if event == "exception":
+            self._trace_origins(frame, event, argument)
+        elif event == "line":
+            self._begin_line(frame)
             # A failure at the line of a fault shows what the test itself then leaves behind.
             if frame.f_lineno == self._abort_line:
                 raise TribunalError("this run of the test is aborted on purpose")
@@ -352,7 +425,30 @@ class _ExploredTest:
                 if self._last_line is not None and frame.f_lineno > self._last_line:
                     raise _PastLastLine
                 self._lines_reached_ns.setdefault(frame.f_lineno, self._now_ns())
-        return self._trace if frame.f_code.co_filename == self._path else None
+        return self._trace
+
+    def _begin_line(self, frame: FrameType) -> None:
+        now = self._statement_began_ns = self._now_ns()
+        if id(frame) in self._current_lines:
+            self._line_spans_ns[id(frame), self._current_lines[id(frame)]][1] = now
+        self._current_lines[id(frame)] = frame.f_lineno
+        self._line_spans_ns.setdefault((id(frame), frame.f_lineno), [now, now])[1] = sys.maxsize
+
+    def _source_times(self, places: list[tuple[int, int]]) -> list[tuple[int, int]]:
+        """Returns when the statements ran whose results have led to a failure at these places."""
+        if "end_lineno" not in ast.stmt._attributes:  # Python 3.7 lacks it.
+            return []
+        try:
+            tree = ast.parse("".join(linecache.getlines(self._path)))
+        except (SyntaxError, ValueError):
+            return []
+        times = []
+        for place in places:
+            for lines in _source_lines(tree, place[1], place is places[-1]):
+                spans = [self._line_spans_ns.get((place[0], line), []) for line in lines]
+                moments = [moment for span in spans for moment in span]
+                times += [(min(moments), max(moments))] if moments else []
+        return times if len(times) <= _SOURCES_MAX else []
 
     def _describe_failure(self, error: BaseException | None) -> dict[str, object]:
         if error is None:
@@ -382,13 +478,22 @@ class _ExploredTest:
             began = [self._event_times_ns.get(("line", *place), 0) for place in places]
             raised = self._event_times_ns.get(("exception", *places[-1])) if places else None
             if raised is not None:
+                *_, (first_frame, _) = traceback.walk_tb(error.__traceback__)
+                origin = self._origins_ns.get((id(error), id(first_frame)), raised)
+                is_deferred = origin < max(began) and _is_result_of_future(error)
                 is_assertion = isinstance(error, _ASSERTIONS)
-                yield {"is_assertion": is_assertion, "began_ns": max(began), "raised_ns": raised}
+                yield {
+                    "is_assertion": is_assertion,
+                    "began_ns": origin if is_deferred else max(began),
+                    "raised_ns": raised,
+                    "sources_ns": self._source_times(places) if is_assertion else [],
+                }
             error = error.__context__
 
     def _end(self, has_passed: bool, error: BaseException | None) -> None:
         if self._body_lock is not None:
             sys.settrace(self._earlier_tracer)
+            threading.settrace(self._earlier_thread_tracer)
             self._body_lock.release()
         self._body_lock = self._abort_line = None
         has_passed = (has_passed or isinstance(error, _PastLastLine)) and not self._failed_subtest

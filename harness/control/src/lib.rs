@@ -100,12 +100,16 @@ pub struct BodyFailure {
 }
 
 /// An exception that has reached the test's file. Times are on the machine's monotonic clock.
-#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct RaisedException {
     pub is_assertion: bool,
-    /// When the statement that raised it began.
+    /// When the statement began that raised it, or during which another thread or task did.
     pub began_ns: u64,
     pub raised_ns: u64,
+    /// When that statement ran, and those that have assigned the variables on which it depends.
+    /// Empty if that is not known.
+    #[serde(default)]
+    pub sources_ns: Vec<(u64, u64)>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]

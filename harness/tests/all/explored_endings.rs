@@ -18,7 +18,7 @@ port = 6379
 converge-within = '1s'
 recover-within = '2s'";
 const PRELUDE: &str = "import asyncio, os, pathlib, pytest, unittest, uuid
-from stock import Stock, call
+from stock import Stock, call, encode, reserve_async
 def new_item(): return uuid.uuid4().hex
 @pytest.fixture
 def stock(): return Stock()
@@ -72,6 +72,11 @@ fn a_true_assertion_never_turns_a_lost_write_into_a_pass() {
         ("assert stock.has(item)", "failed an assertion"),
         ("stock.has(item) or pytest.fail('missing')", "failed an assertion (Failed: missing)"),
         ("stock.find(item)", "failed (LookupError"),
+        ("assert not stock.has_lost_connection", "failed an assertion"),
+        (
+            "flags = [stock.has_lost_connection]\n    if any(flags): pytest.fail('lost')",
+            "(Failed: lost)",
+        ),
     ] {
         let test = format!("{reservation}\n    {check}");
         project.explore("swallow", LOST_WRITE, &test, (2, &["an effect is missing", ending]));
@@ -156,6 +161,70 @@ fn an_error_that_the_application_reports_is_no_loss() {
 }
 
 #[test]
+fn an_assertion_about_the_result_passes_with_losses_listed_as_not_tested() {
+    let Some(project) = Project::new() else { return };
+    for test in [
+        "def test(stock):\n    assert (\n        stock.try_reserve(new_item())\n        is True)",
+        "def test(stock):\n    is_done = stock.try_reserve(\n        new_item())
+    results = [is_done]\n    if not all(results):\n        pytest.fail('refused')",
+        "def check(result): assert result
+def test(stock):\n    is_done = stock.try_reserve(new_item())\n    check(is_done)",
+        "def reserve(stock):\n    is_done = stock.try_reserve(new_item())\n    assert is_done
+def test(stock): reserve(stock)",
+        "class Test(unittest.TestCase):\n    def test(self):
+        self.is_done = Stock().try_reserve(new_item())\n        self.assertTrue(self.is_done)",
+    ] {
+        project.explore("none", LOST_WRITE, test, (0, &["NOT TESTED: lost writes after 1 step"]));
+    }
+}
+
+#[test]
+fn an_error_may_reach_the_test_through_a_future() {
+    let Some(project) = Project::new() else { return };
+    let in_thread = "from concurrent.futures import ThreadPoolExecutor, wait
+def reserve_later(stock, item): __import__('time').sleep(0.2); stock.reserve(item)
+def test(stock):
+    futures = [ThreadPoolExecutor().submit(reserve_later, stock, new_item())]
+    wait(futures)
+    for future in futures: future.result()";
+    let in_task = "class Test(unittest.IsolatedAsyncioTestCase):
+    async def test(self):
+        await asyncio.wait([task := asyncio.create_task(reserve_async(new_item()))])
+        await task";
+    for test in [in_thread, in_task] {
+        project.explore("none", LOST_WRITE, test, (0, &["got an error (Connection"]));
+    }
+    let later_check = "from concurrent.futures import ThreadPoolExecutor, wait
+def test(stock):
+    stock.reserve(item := new_item())
+    wait([future := ThreadPoolExecutor().submit(stock.find, item)])
+    future.result()";
+    let stored_error = "def test(stock):
+    stock.reserve(new_item())
+    if stock.has_lost_connection: raise stock.error";
+    for test in [later_check, stored_error] {
+        project.explore("swallow", LOST_WRITE, test, (2, &["an effect is missing"]));
+    }
+}
+
+#[test]
+fn the_lost_reply_of_a_pipeline_in_several_packets_is_listed_as_not_tested() {
+    let Some(project) = Project::new() else { return };
+    let test = r#"import socket, time
+def test():
+    with socket.create_connection(('db', 6379)) as connection:
+        connection.sendall(encode('BLPOP', 'nothing', '0.5'))
+        time.sleep(0.1)
+        connection.sendall(encode('RPUSH', 'reserved', new_item()))
+        replies = connection.makefile()
+        assert replies.readline() and replies.readline()"#;
+    let (flags, limit) = ("--faults lost-replies --calls RPUSH", "because it is pipelined");
+    project.explore("none", flags, test, (0, &[limit]));
+    let in_turns = test.replace("sleep(0.1)", "sleep(2)");
+    assert!(!project.explore("none", flags, &in_turns, (0, &[])).contains(limit));
+}
+
+#[test]
 fn the_writes_after_a_failed_assertion_are_not_due() {
     let Some(project) = Project::new() else { return };
     let test = "def test(stock):
@@ -195,7 +264,8 @@ fn recovery_is_tested_with_the_fixtures_of_the_first_run() {
     def test(self): self.stock.reserve(new_item())",
     ] {
         project.explore("leak", LOST_WRITE, test, (2, &["only with new fixtures"]));
-        assert!(!project.explore("none", LOST_WRITE, test, (0, &[])).contains("NOT TESTED"));
+        let text = project.explore("none", LOST_WRITE, test, (0, &[]));
+        assert!(!text.contains("NOT TESTED: the recovery"), "{text}");
     }
 }
 

@@ -7,15 +7,22 @@ import threading
 BUG = os.environ.get("BUG")
 
 
+def encode(*words):
+    return (f"*{len(words)}\r\n" + "".join(f"${len(it)}\r\n{it}\r\n" for it in words)).encode()
+
+
 def call(*words):
     """Returns the first line of the reply."""
-    request = f"*{len(words)}\r\n" + "".join(f"${len(it)}\r\n{it}\r\n" for it in words)
     with socket.create_connection(("db", 6379)) as connection:
-        connection.sendall(request.encode())
+        connection.sendall(encode(*words))
         reply = connection.makefile().readline().strip()
     if not reply:
         raise ConnectionError("the server has closed the connection")
     return reply
+
+
+async def reserve_async(item):
+    call("RPUSH", "reserved", item)
 
 
 class Stock:
@@ -29,8 +36,8 @@ class Stock:
         self.has_lost_connection = False
         try:
             call("RPUSH", "reserved", item)
-        except OSError:
-            self.has_lost_connection = True
+        except OSError as error:
+            self.has_lost_connection, self.error = True, error
             if BUG == "deadlock":
                 self.reserve(item)
             if BUG != "swallow":

@@ -70,7 +70,8 @@ pub struct TestOutcome {
     pub end: TestEnd,
     /// The first line of its exception, or how its command has exited.
     pub message: String,
-    /// Whether it failed only after a further call, so that it may not know of the fault.
+    /// Whether it failed only after a further call, or on other state than the result of the
+    /// statement that the fault has hit, so that it may not know of the fault.
     pub went_on: bool,
     /// The line of its function whose call the fault has hit, if it failed and has said so.
     pub hit_line: Option<u32>,
@@ -95,8 +96,8 @@ impl TestOutcome {
     pub fn doubt_about_loss(&self) -> String {
         format!(
             "the test noticed it: it went on after the fault and then {}. If the application has \
-             hidden the error, that is a lost write; otherwise let the test check the result at \
-             once, before its next call",
+             hidden the error, that is a lost write; otherwise let the test check what that call \
+             returns, before it goes on",
             self.describe()
         )
     }

@@ -6,7 +6,7 @@
 //! waits for the checks.
 
 use super::attempt_checks::{AttemptChecks, Invariants, POLL};
-use super::attempt_outcome::test_outcome;
+use super::attempt_outcome::{own_calls, test_outcome};
 use super::loopback_servers;
 use super::nemesis_thread::NemesisThread;
 use super::test_command::TestCommand;
@@ -22,7 +22,6 @@ use std::io;
 use std::time::{Duration, Instant};
 use targets_core::connections::Call;
 use targets_core::inspection::Evaluation;
-use targets_core::links::Endpoint;
 use tokio::time::sleep;
 
 pub(super) struct Attempt<'a> {
@@ -293,8 +292,8 @@ impl Attempt<'_> {
 
 /// How many writing calls the test has made; zero unless the service has accepted each.
 fn accepted_writes(calls: &[Call]) -> u64 {
-    let own = calls.iter().filter(|it| it.caller == Endpoint::Clients);
-    own.map(|it| (it.accepted_writes == it.writes).then_some(it.writes))
+    own_calls(calls)
+        .map(|it| (it.accepted_writes == it.writes).then_some(it.writes))
         .sum::<Option<u64>>()
         .unwrap_or(0)
 }

@@ -37,10 +37,16 @@ pub(super) fn test_outcome(
         own_calls(calls).any(|it| it.answered_after_hit_ns.is_some_and(|sent| sent < raised_ns));
     let has_broken_connection =
         own_calls(calls).any(|it| it.hits.keys().any(|effect| !effect.is_error_response()));
+    let is_about_other_state = first.is_some_and(|it| {
+        let is_hit =
+            |(began, ended): &(u64, u64)| hit_ns.is_some_and(|it| (*began..=*ended).contains(&it));
+        !it.sources_ns.is_empty() && !it.sources_ns.iter().any(is_hit)
+    });
     let went_on = match is_assertion {
         // On a broken connection, a further call fails before anything is sent.
         Some(false) => is_from_later_statement && (has_further_call || has_broken_connection),
-        _ => has_further_call,
+        Some(true) => has_further_call || is_from_later_statement && is_about_other_state,
+        None => has_further_call,
     };
     let end = match is_assertion {
         Some(true) => TestEnd::Assertion,
@@ -69,6 +75,6 @@ pub(super) fn follows_answer(failure: &BodyFailure, calls: &[Call], hit_line: Op
     own_calls(calls).any(|it| it.last_answered_ns > Some(since_ns))
 }
 
-fn own_calls(calls: &[Call]) -> impl Iterator<Item = &Call> {
+pub(super) fn own_calls(calls: &[Call]) -> impl Iterator<Item = &Call> {
     calls.iter().filter(|it| it.caller == Endpoint::Clients)
 }

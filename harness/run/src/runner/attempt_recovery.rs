@@ -4,7 +4,7 @@
 
 use super::attempt::{Attempt, FixtureWork};
 use super::attempt_checks::Invariants;
-use super::attempt_outcome::{follows_answer, shown_stack};
+use super::attempt_outcome::{follows_answer, own_calls, shown_stack};
 use super::test_command::TestCommand;
 use checkers_core::service::exploration::{AttemptResult, HOLD, Recovery, SameFixtures, TestBody};
 use checkers_core::service::test_command::CommandEnd;
@@ -182,9 +182,8 @@ impl Attempt<'_> {
 
     async fn note_fixture_work(&self) {
         let calls = self.nemesis.take_calls().await.unwrap_or_default();
-        let own = calls.iter().filter(|it| it.caller == Endpoint::Clients);
         self.fixtures.set(Some(FixtureWork {
-            messages: own.map(|it| it.count + it.replies.len() as u64).sum(),
+            messages: own_calls(&calls).map(|it| it.count + it.replies.len() as u64).sum(),
             has_removed_effects: self.is_baseline() && self.checks.are_effects_removed().await,
         }));
     }

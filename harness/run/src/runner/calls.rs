@@ -33,6 +33,7 @@ pub(super) fn record(
         if case.spec.attempt.is_some() {
             kind.tokens.extend(call.tokens.iter().map(|(token, replies)| (*token, replies.len())));
             kind.tokens_of_repetitions.extend(call.tokens_of_repetitions);
+            kind.is_pipelined |= call.is_pipelined;
         }
         kind.count += call.count;
         kind.unreadable_age_ms =

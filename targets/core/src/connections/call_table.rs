@@ -88,6 +88,7 @@ impl Entry {
             writes: 0,
             accepted_writes: 0,
             may_write: false,
+            is_pipelined: false,
             hits: BTreeMap::new(),
             requests: BTreeSet::new(),
             replies: BTreeSet::new(),
@@ -113,6 +114,7 @@ impl Entry {
         call.writes += u64::from(reply.is_none() && is_write);
         call.accepted_writes += u64::from(is_accepted && is_write);
         call.may_write |= !request.is_read || request.may_write;
+        call.is_pipelined |= exchange.is_pipelined;
         if request.class == Class::Boundary {
             return;
         }

@@ -46,6 +46,9 @@ pub(super) struct Exchange {
     pub(super) reply: Option<Outcome>,
     /// False for the reply to a request that was reported before.
     pub(super) is_new: bool,
+    /// Whether it was sent in a later segment than a request whose reply it has not waited for.
+    /// Timing then decides which of their replies share a segment.
+    pub(super) is_pipelined: bool,
     /// Whether the server has reported that no transaction is open after it.
     leaves_no_transaction: bool,
     /// The size classes of the request before it and of its own, which TLS does not hide.
@@ -68,6 +71,8 @@ impl Exchange {
         self.leaves_no_transaction
             && matches!(self.request.class, Class::Opening | Class::InTransaction)
             && self.reply != Some(Outcome::Error)
+            // In MySQL, a query without a transactional table opens no transaction.
+            && (self.request.may_write || !self.request.is_read)
     }
 }
 
@@ -105,8 +110,15 @@ impl Connection {
         let mut begin = |request: Request, reply| {
             let size = size_class(request.text.len());
             let sizes = (std::mem::replace(&mut self.previous_size, size), size);
-            let (request, is_new, leaves_no_transaction) = (request.into(), true, false);
-            Exchange { request, request_ns, reply, is_new, leaves_no_transaction, sizes }
+            Exchange {
+                request: request.into(),
+                request_ns,
+                reply,
+                is_new: true,
+                is_pipelined: false,
+                leaves_no_transaction: false,
+                sizes,
+            }
         };
         Some(match event {
             Event::Push(request) => begin(request, Some(Outcome::Data)),
@@ -124,11 +136,11 @@ impl Connection {
             }
             Event::Reply(number, outcome) => {
                 let position = self.unanswered.iter().rposition(|it| it.0 == number)?;
-                Exchange {
-                    reply: Some(outcome),
-                    is_new: false,
-                    ..self.unanswered.remove(position)?.1
+                let answered = self.unanswered.remove(position)?.1;
+                for (_, later) in self.unanswered.range_mut(..position) {
+                    later.is_pipelined |= later.request_ns > answered.request_ns;
                 }
+                Exchange { reply: Some(outcome), is_new: false, ..answered }
             }
         })
     }

@@ -163,6 +163,8 @@ pub struct Call {
     pub accepted_writes: u64,
     /// False if each of its requests is known to be a read.
     pub may_write: bool,
+    /// Whether one of its requests has followed, in another packet, one that had no reply yet.
+    pub is_pipelined: bool,
     pub hits: BTreeMap<ConnectionEffect, u64>,
     /// The fingerprints of its requests and of its replies, since the observer last began.
     pub requests: BTreeSet<u64>,

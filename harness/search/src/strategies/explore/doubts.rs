@@ -1,17 +1,26 @@
 //! What an attempt without a finding still leaves in doubt. Pure.
 
+use super::varying_effects::effects_of;
 use super::{Exploration, State, TRIES_MAX, has_same_order, summary};
 use crate::analysis::observation::Observation;
+use crate::space::calls::describe;
 use checkers_core::service::exploration::{AttemptResult, NewEffects, SameFixtures, TestEnd};
 use checkers_core::service::listing::Guarantee;
 use harness_config::checks::FIXTURE_RECOVERY;
 
 impl Exploration {
+    /// A pipeline shows only if the server is slower than its caller, so every run is searched.
+    pub(super) fn note_pipelines(&mut self, observed: &Observation) {
+        let calls = self.name_calls(&observed.calls.clone().unwrap_or_default()).calls;
+        self.pipelined
+            .extend(calls.iter().filter(|it| it.is_pipelined && !it.is_read).map(describe));
+    }
+
     /// The attempt at this position already has the state that its verdict gives it.
     pub(super) fn note_doubts(&mut self, position: usize, observed: &Observation) {
         let result = observed.attempt.clone().unwrap_or_default();
         let AttemptResult { body, test, was_hit, is_hang_forbidden, .. } = &result;
-        let effects = result.effects.iter().flatten().next().cloned().unwrap_or_default();
+        let effects = effects_of(observed).cloned().unwrap_or_default();
         let attempt = &mut self.attempts[position];
         (attempt.was_aborted, attempt.outcome) = (result.was_aborted, test.clone());
         attempt.outcome.stack.clear();
@@ -40,6 +49,13 @@ impl Exploration {
         let is_passed = attempt.state == State::Passed;
         let expected = observed.case.checked_effects().map_or(&[][..], |it| &it.expect);
         let NewEffects { count, order, .. } = &effects;
+        let is_error_presumed = matches!(test.end, TestEnd::Assertion | TestEnd::Failed)
+            && !test.went_on
+            && *count < self.baseline.effects
+            && !Guarantee::AtMostOnce.is_sole_count(expected);
+        if is_passed && is_error_presumed {
+            self.steps_with_presumed_error.insert(attempt.step.clone());
+        }
         let has_more_effects = is_passed
             && (1..*count).contains(&self.baseline.effects)
             && !Guarantee::AtLeastOnce.is_sole_count(expected);

@@ -78,6 +78,11 @@ pub(crate) struct Exploration {
     without_timeout: BTreeSet<String>,
     /// The steps after which the body failed with the same fixtures, perhaps on its own data.
     steps_with_new_fixtures: BTreeSet<String>,
+    /// The steps that lack effects, and passed because the failure of the test was taken for the
+    /// report of an error.
+    steps_with_presumed_error: BTreeSet<String>,
+    /// The calls that may write, and whose requests were sent before an earlier reply.
+    pipelined: BTreeSet<String>,
     /// The first step after which the test hung, with its stack.
     hang: Option<(String, Vec<String>)>,
     /// The calls that `--calls` leaves out.
@@ -121,6 +126,8 @@ struct Attempt {
     /// If it holds a reply: the calls that share the timeout of its call.
     #[serde(default)]
     timeout_scope: Option<String>,
+    #[serde(default)]
+    loses_reply: bool,
     /// How the test has ended in its last try.
     #[serde(default)]
     outcome: TestOutcome,
@@ -229,6 +236,7 @@ impl Strategy for Explorer {
     fn observe(&self, observed: &Observation, knowledge: &mut Knowledge) {
         let (exploration, step) =
             (knowledge.exploration.get_or_insert_default(), &observed.case.spec.scenario);
+        exploration.note_pipelines(observed);
         let mut attempts = exploration.attempts.iter();
         let Some(position) = attempts.position(|it| Some(&it.step) == step.as_ref()) else {
             match observed.case.spec.baseline.map_or(0, |it| it.last_line) {

@@ -186,6 +186,7 @@ impl Exploration {
                 step: step.text,
                 timeout_scope: (step.effect == ConnectionEffect::HoldReply)
                     .then(|| steps::timeout_scope(call)),
+                loses_reply: step.effect == ConnectionEffect::DropReply,
                 outcome: TestOutcome::default(),
                 had_new_fixtures: false,
                 effects_until_line: None,

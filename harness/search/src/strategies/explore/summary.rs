@@ -113,6 +113,23 @@ impl Exploration {
                 count(self.steps_with_new_fixtures.len() as u64, "step")
             )
         });
+        let of_losses = self.steps_with_presumed_error.first().map(|first| {
+            format!(
+                "lost writes after {}, such as `{first}`: effects are missing, but the test failed \
+                 before its next call, so the application has presumably returned an error",
+                count(self.steps_with_presumed_error.len() as u64, "step")
+            )
+        });
+        let lost_replies = self.attempts.iter().filter(|it| it.loses_reply);
+        let pipelined = lost_replies
+            .filter(|it| it.state == State::Passed && self.pipelined.contains(&it.call));
+        let pipelined = BTreeSet::from_iter(pipelined.map(|it| &it.call));
+        let of_pipelines = pipelined.into_iter().map(|call| {
+            format!(
+                "other ways to lose the reply to {call}, because it is pipelined, and timing decides \
+                 whether the replies before it are lost too"
+            )
+        });
         let skipped = self.attempts.iter().filter(|it| it.state == State::Skipped);
         let scopes = BTreeSet::from_iter(skipped.flat_map(|it| &it.timeout_scope));
         let of_holds = scopes.into_iter().map(|scope| {
@@ -122,7 +139,8 @@ impl Exploration {
                 HOLD.as_secs()
             )
         });
-        self.untested.iter().cloned().chain(of_fixtures).chain(of_holds).collect()
+        let of_steps = of_fixtures.into_iter().chain(of_losses).chain(of_pipelines).chain(of_holds);
+        self.untested.iter().cloned().chain(of_steps).collect()
     }
 
     /// The steps that could not be tried, which the user cannot change.

@@ -39,6 +39,6 @@ impl LossControl {
     }
 }
 
-fn effects_of(run: &Observation) -> Option<&NewEffects> {
+pub(super) fn effects_of(run: &Observation) -> Option<&NewEffects> {
     run.attempt.as_ref()?.effects.as_ref()?.as_ref().ok()
 }

@@ -49,6 +49,7 @@ pub(super) fn split_by_tokens(mut calls: Calls, tokens: &[FixedToken]) -> Calls 
             distinct_requests: 1,
             distinct_replies: whole.distinct_replies_to(*token).unwrap_or(0),
             is_read: whole.is_read,
+            is_pipelined: whole.is_pipelined,
             ..Call::default()
         };
         calls.calls.push(part);
@@ -101,6 +102,7 @@ pub(super) fn generalize(calls: &Calls, patterns: &[Call]) -> Calls {
                 known.distinct_requests += call.distinct_requests;
                 known.distinct_replies += call.distinct_replies;
                 known.is_read &= call.is_read;
+                known.is_pipelined |= call.is_pipelined;
                 known.tokens.extend(&call.tokens);
                 known.tokens_of_repetitions.extend_from_slice(&call.tokens_of_repetitions);
             }
