@@ -14,6 +14,7 @@ const PREPARE: u8 = 0x16;
 const EXECUTE: u8 = 0x17;
 const SEND_LONG_DATA: u8 = 0x18;
 const CLOSE: u8 = 0x19;
+const FETCH: u8 = 0x1c;
 /// MariaDB's execution of a statement for many rows.
 const BULK_EXECUTE: u8 = 0xfa;
 /// `INIT_DB`, `PING`, `CHANGE_USER`, `STMT_RESET`, `SET_OPTION` and `RESET_CONNECTION`.
@@ -110,6 +111,10 @@ impl MySql {
     fn read_result(&mut self, payload: &[u8], events: &mut Vec<Event>) -> Option<Outcome> {
         let (command, status) = (*self.unanswered.front()?, status_of(payload));
         let has_flag = |flag: u8| status.is_some_and(|it| it & flag != 0);
+        // A binary row begins like an OK packet, and those of a cursor come without columns.
+        if command == FETCH {
+            self.expected = Expected::Rows;
+        }
         let begins_result = matches!(self.expected, Expected::Reply | Expected::FurtherResult);
         self.expected = match (self.expected, payload) {
             // MariaDB reports the progress of a statement with this error code.
@@ -124,7 +129,9 @@ impl MySql {
                 self.has_data |= !rows.starts_with(&[0]);
                 return self.end_result(status, events);
             }
-            _ if ![QUERY, EXECUTE, BULK_EXECUTE].contains(&command) => return Some(Outcome::Data),
+            _ if ![QUERY, EXECUTE, BULK_EXECUTE, FETCH].contains(&command) => {
+                return Some(Outcome::Data);
+            }
             // The server asks for the file of `LOAD DATA LOCAL`.
             (_, [0xfb, ..]) if begins_result => Expected::FurtherResult,
             _ if begins_result => Expected::Columns,

@@ -149,7 +149,7 @@ fn mysql() -> Sample {
         [Vec::new(), packets(0, b"\n8.0.1\0")],
         [packets(1, b"\0\x02\0\0"), packets(2, b"\0")],
     ];
-    let commands: [[&[u8]; 2]; 17] = [
+    let commands: [[&[u8]; 2]; 18] = [
         [b"\x0e", b"\0\0\0\x02\0"],
         [b"\x7b\x01", b"\0\0\0\x02\0"],
         [b"\x16INSERT INTO logs VALUES (?)", b"\0\x06\0\0\0|\x03def"],
@@ -167,6 +167,7 @@ fn mysql() -> Sample {
         [b"\x03COMMIT", b"\0\0\0\0\0"],
         [b"\x03SELECT 1", b"\x01|\x03def|\x011|\xfe\0\0\0\0\0\0"],
         [b"\x03LOAD DATA LOCAL INFILE 'a' INTO TABLE logs", b"\xfba|\0\x01\0\x01\0"],
+        [b"\x1c\x07\0\0\0", b"\0\0\0\0\0|\xfe\0\0\x81\0"],
         [b"\x03CALL peek()", b"\x01|\x03def|\x01a|\xfe\0\0\x09\0\0\0|\0\0\0\x01\0"],
         [b"\x03CALL pay()", b"\x01|\x03def|\xfe\0\0\x09\0|\0|\xfe\0\0\x09\0|\0\0\0\0\0"],
         [b"\x03OPTIMIZE TABLE logs", b"\xff\xff\xff\x01|\x01|\x03def|\x01a|\xfe\0\0\0\0\0\0"],
@@ -177,8 +178,9 @@ fn mysql() -> Sample {
         DROP (in a transaction) 1/1, INSERT logs 1/1, LOAD (first in a transaction) 1/0, \
         OPTIMIZE (first in a transaction) 1/1, PREPARE 0/0, SELECT jobs 1/2, \
         SELECT value (first in a transaction) 1/0, SET 0/0, \
-        UPDATE jobs (first in a transaction) 1/0, command 0x7b 1/1, other commands 0/0";
-    Sample { exchanges, sequential: 19, is_multiplexed: false, steps }
+        UPDATE jobs (first in a transaction) 1/0, \
+        command 0x1c (in a transaction) 0/0, command 0x7b 1/1, other commands 0/0";
+    Sample { exchanges, sequential: 20, is_multiplexed: false, steps }
 }
 
 fn kafka() -> Sample {
