@@ -218,10 +218,29 @@ def test():
         connection.sendall(encode('RPUSH', 'reserved', new_item()))
         replies = connection.makefile()
         assert replies.readline() and replies.readline()"#;
-    let (flags, limit) = ("--faults lost-replies --calls RPUSH", "because it is pipelined");
+    let (flags, limit) = ("--faults lost-replies --calls RPUSH", "because it may be pipelined");
     project.explore("none", flags, test, (0, &[limit]));
     let in_turns = test.replace("sleep(0.1)", "sleep(2)");
     assert!(!project.explore("none", flags, &in_turns, (0, &[])).contains(limit));
+    let transaction = in_turns.replace("encode('BLPOP', 'nothing', '0.5')", "encode('MULTI')");
+    let transaction = transaction.replace("new_item()))", "new_item()) + encode('EXEC'))");
+    project.explore("none", "--faults lost-replies", &transaction, (0, &[limit]));
+}
+
+#[test]
+fn the_rest_of_a_pipeline_is_delivered_after_its_first_reply_is_lost() {
+    let Some(project) = Project::new() else { return };
+    let test = r#"import socket, time
+def send(item):
+    with socket.create_connection(('db', 6379)) as connection:
+        connection.sendall(encode('SADD', 'queues', 'default'))
+        time.sleep(0.02)
+        connection.sendall(encode('RPUSH', 'reserved', item))
+        connection.recv(1)
+def test():
+    try: send(item := new_item())
+    except OSError: send(item)"#;
+    project.explore("none", "--faults lost-replies --calls SADD", test, (1, &["effect 2 times"]));
 }
 
 #[test]

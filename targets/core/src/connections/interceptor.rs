@@ -19,6 +19,9 @@ const CONNECTIONS_MAX: usize = 4096;
 const HITS_MAX: usize = 100;
 /// Linux gives callers their ports from here on.
 const EPHEMERAL_PORT_MIN: u16 = 32_768;
+/// How long the rest of a pipeline may follow a lost reply. The server sends that reply again after
+/// 200 ms, and this segment brings about the reset.
+const PIPELINE_WAIT_NS: u64 = 150_000_000;
 
 #[derive(Debug)]
 struct ActiveFault {
@@ -76,7 +79,10 @@ impl Interceptor {
     }
 
     pub fn state(&self, id: u32) -> InterceptionState {
-        let waits = |it: &Connection| it.decision == Decision::Hold(id) && !it.is_closed_by_caller;
+        let waits = |it: &Connection| {
+            (it.decision == Decision::Hold(id) || it.reset_due_ns.is_some())
+                && !it.is_closed_by_caller
+        };
         InterceptionState {
             first_caller: self.faults.get(&id).and_then(|it| it.first_caller),
             first_hit_ns: self.faults.get(&id).and_then(|it| Some(it.hits.first()?.0)),
@@ -109,12 +115,20 @@ impl Interceptor {
                 .and_modify(|it| it.is_closed_by_caller = true);
         }
         if segment.resets {
+            self.connections
+                .entry((segment.to, segment.from))
+                .and_modify(|it| it.reset_due_ns = None);
             return Decision::Pass;
         }
         let Some(ends) = self.track(segment) else { return Decision::Pass };
         let (connection, is_from_server) =
             (self.connections.entry(ends).or_default(), ends.1 == segment.from);
         let has_data = !segment.payload.is_empty();
+        let is_reply = is_from_server && (has_data || segment.finishes);
+        connection.reset_due_ns.take_if(|due| *due <= now_ns);
+        if connection.reset_due_ns.is_some() {
+            return if is_reply { Decision::Drop } else { Decision::Pass };
+        }
         match connection.decision {
             // The first reset may have been lost or out of sequence.
             Decision::Reset => return Decision::Reset,
@@ -133,17 +147,21 @@ impl Interceptor {
             let mut faults =
                 self.faults.iter_mut().filter(|_| connection.decision == Decision::Pass);
             let hit = faults.find_map(|(id, it)| {
-                Some((it.decide(*id, call_link, exchange, ends.1.port(), now_ns)?, it.fault.effect))
+                Some((it.decide(*id, call_link, exchange, ends.1.port(), now_ns)?, &it.fault))
             });
             connection.decision = hit.map_or(connection.decision, |it| it.0);
+            // The observer keeps the connection in view after the fault has ended.
+            let can_wait = is_observed && segment.sequence.is_some();
+            if can_wait && hit.is_some_and(|it| awaits_pipeline(it.1)) {
+                connection.reset_due_ns = Some(now_ns + PIPELINE_WAIT_NS);
+            }
             if let Some(exchange) = exchange.filter(|_| is_observed) {
-                self.calls.count(call_link, exchange, hit.map(|it| it.1), now_ns);
+                self.calls.count(call_link, exchange, hit.map(|it| it.1.effect), now_ns);
             }
         }
         match connection.decision {
-            Decision::Hold(_) if !(is_from_server && (has_data || segment.finishes)) => {
-                Decision::Pass
-            }
+            Decision::Hold(_) if !is_reply => Decision::Pass,
+            Decision::Reset if connection.reset_due_ns.is_some() => Decision::Drop,
             Decision::Respond { response, .. } => Decision::Respond { response, is_from_server },
             decision => decision,
         }
@@ -176,6 +194,14 @@ impl Interceptor {
             ends
         })
     }
+}
+
+/// An immediate reset would race with the further requests of a pipeline, so a step for one named
+/// reply would have different results from run to run.
+fn awaits_pipeline(fault: &ConnectionFault) -> bool {
+    fault.effect == ConnectionEffect::DropReply
+        && fault.named.is_some()
+        && matches!(fault.replies, Replies::Nth(_))
 }
 
 impl ActiveFault {

@@ -146,7 +146,7 @@ pub struct InterceptionState {
     pub first_caller: Option<Endpoint>,
     /// When it first hit. On real nodes, this is a time of the machine's monotonic clock.
     pub first_hit_ns: Option<u64>,
-    /// Whether it holds a reply that its caller still waits for.
+    /// Whether it holds a reply that its caller still waits for, or has yet to reset that caller.
     pub is_holding: bool,
 }
 
@@ -163,7 +163,7 @@ pub struct Call {
     pub accepted_writes: u64,
     /// False if each of its requests is known to be a read.
     pub may_write: bool,
-    /// Whether one of its requests has followed, in another packet, one that had no reply yet.
+    /// Whether one of its requests has ended or continued a pipeline of several packets.
     pub is_pipelined: bool,
     pub hits: BTreeMap<ConnectionEffect, u64>,
     /// The fingerprints of its requests and of its replies, since the observer last began.

@@ -126,8 +126,8 @@ impl Exploration {
         let pipelined = BTreeSet::from_iter(pipelined.map(|it| &it.call));
         let of_pipelines = pipelined.into_iter().map(|call| {
             format!(
-                "other ways to lose the reply to {call}, because it is pipelined, and timing decides \
-                 whether the replies before it are lost too"
+                "other ways to lose the reply to {call}, because it may be pipelined, and timing \
+                 then decides whether the replies before it are lost too"
             )
         });
         let skipped = self.attempts.iter().filter(|it| it.state == State::Skipped);
