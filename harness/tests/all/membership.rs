@@ -84,6 +84,19 @@ fn a_new_member_has_to_catch_up() {
 }
 
 #[test]
+fn a_member_that_joins_during_the_final_heal_is_read() {
+    if !require_python_servers() {
+        return;
+    }
+    let system = format!("{SYSTEM}{LIST}\ninitial = 3");
+    for (mode, expected) in [("join", 0), ("forget", 1)] {
+        let flags = format!("--nodes 4 --set vary.mode={mode}");
+        let (code, text) = run_steps(&system, &flags, "wait 2s; remove-member n2; wait 1s; end");
+        assert_eq!(code, expected, "{text}");
+    }
+}
+
+#[test]
 #[cfg(target_arch = "x86_64")]
 fn a_simulated_member_leaves_and_joins() {
     if require_python_servers() {

@@ -74,6 +74,8 @@ pub struct Driver<C> {
     reports: UnboundedReceiver<NemesisReport>,
     stop: watch::Receiver<bool>,
     pub(super) retries: Retries,
+    /// What nodes have reached during waits, which have no scheduler to tell.
+    unrouted_notes: Vec<Note>,
 }
 
 /// An operation that is back, with the client that did it.
@@ -117,7 +119,8 @@ impl<C: Client> Driver<C> {
         stop: watch::Receiver<bool>,
     ) -> Self {
         let clients = clients.into_iter().map(Some).collect();
-        Self { clock, clients, recorder, reports, stop, retries: Retries::default() }
+        let (retries, unrouted_notes) = Default::default();
+        Self { clock, clients, recorder, reports, stop, retries, unrouted_notes }
     }
 
     /// Carries out one phase of a run until its generator is exhausted and every thread is idle, or
@@ -133,6 +136,7 @@ impl<C: Client> Driver<C> {
         mut observe: impl FnMut(&Recorder, u64),
         is_ended: impl Fn(&mut Scheduler) -> bool,
     ) {
+        self.update_routing(scheduler);
         let mut in_flight = FuturesUnordered::new();
         let stop = self.stop.clone();
         let retry = |(it, pause): (Completion<C>, Duration)| {
@@ -202,10 +206,18 @@ impl<C: Client> Driver<C> {
                 Some(report) = self.reports.recv() => {
                     self.recorder.note(self.clock.now_ns(), &report.note);
                     self.recorder.flush();
+                    if matches!(report.note, Note::Reached { .. }) {
+                        self.unrouted_notes.push(report.note);
+                    }
                 }
                 value = &mut future => return value,
             }
         }
+    }
+
+    /// Tells the scheduler which nodes have joined or left during waits, such as that for the heal.
+    pub(super) fn update_routing(&mut self, scheduler: &mut Scheduler) {
+        self.unrouted_notes.drain(..).for_each(|note| scheduler.routing.observe(&note));
     }
 
     /// To be called while every thread is idle.

@@ -113,6 +113,7 @@ impl<C: Client> PhaseDriver for RealDriver<'_, C> {
     }
 
     fn parts(&mut self) -> (&mut Scheduler, &mut Recorder) {
+        self.driver.update_routing(&mut self.scheduler);
         (&mut self.scheduler, &mut self.driver.recorder)
     }
 
