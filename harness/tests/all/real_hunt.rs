@@ -210,7 +210,8 @@ fn the_lines_that_a_node_logs_before_its_exit_are_no_fault_points() {
 fn a_fault_whose_command_always_fails_is_named_with_its_error() {
     let fault = "[faults.compact]\nrun = \"sh -c 'echo no such tool >&2; exit 3'\"\n";
     let Some(directory) = store_with_limit("answer['type'] = 'fail'", fault) else { return };
-    let hunt = "hunt --cases 3 --run-time 2s --faults slow-all,compact";
+    // The first five cases measure the system and look for events.
+    let hunt = "hunt --cases 8 --run-time 2s --faults slow-all,compact";
     let (code, text) = tribunal(directory.path(), &words(hunt));
     let error = "compact never succeeded: exit code 3 on n1: no such tool";
     assert!(code == 2 && text.contains(error), "{text}");
