@@ -130,7 +130,10 @@ fn a_store_without_durability_may_lose_what_was_set_up() {
     let with_setup = system("down", "[cluster]\nsetup = 'true'");
     let Some((with_setup, without)) = with_setup.zip(system("down", "")) else { return };
     let run = format!("run {CRASH} --check durability=false");
-    assert_eq!(document(&with_setup, &run, 2)["reasons"][0], "setup-may-be-lost");
+    let result = document(&with_setup, &run, 2);
+    assert_eq!(result["reasons"][0], "not-recovered");
+    let figure = json!(["reason", "setup-may-be-lost"]).to_string();
+    assert!(result["judgements"].to_string().contains(&figure), "{result}");
     expect(&with_setup, &format!("run {CRASH}"), 1, "did not recover");
     expect(&without, &run, 1, "did not recover");
 }
