@@ -67,7 +67,7 @@ BREAKS = (
 
 def copy_sources(copy: Path) -> None:
     """Copies the workspace with new timestamps, so that no result of an earlier copy is reused."""
-    for name in (*CRATES, "scripts", "docs", "test-support", ".cargo"):
+    for name in (*CRATES, "scripts", "docs", "suites", "examples", "test-support", ".cargo"):
         shutil.copytree(ROOT / name, copy / name, copy_function=shutil.copy)
     shutil.copy(ROOT / "Cargo.lock", copy)
     # With another version, the copy shares compiled dependencies but overwrites none of our crates.
