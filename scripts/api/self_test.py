@@ -40,8 +40,8 @@ BREAKS = (
     ),
     Break(
         "a released function is removed",
-        "pub fn assert_valid(",
-        "fn removed(",
+        "pub fn assert_valid(run: &str)",
+        "fn removed(run: &str)",
         rf"cannot find function `assert_valid`.*\s+{FIXTURE}",
     ),
     Break(
