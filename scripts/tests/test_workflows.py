@@ -49,7 +49,7 @@ class Action(unittest.TestCase):
 
     def test_the_cache_key_covers_every_file_that_is_compiled_in(self):
         copies = [self.root / path for path in set(included_files())]
-        self.assertIn(self.root / "docs/design/tour.md", copies)
+        self.assertIn(self.root / "docs/design/systems.md", copies)
         for copy in copies:
             copy.parent.mkdir(parents=True, exist_ok=True)
             copy.touch()

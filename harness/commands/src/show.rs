@@ -93,26 +93,24 @@ fn target_text(target: &Target) -> String {
             bug.name, bug.about, target.name, bug.name, bug.exposed_by, bug.seen_in
         );
     }
-    if let Some(run) = tour_of(target.name) {
+    if let Some(run) = example_of(target.name) {
         let is_text = |line: &&str| !line.starts_with("```");
         let lines = run.trim_end().lines().filter(is_text).map(|line| format!("  {line}"));
         let lines: Vec<String> = lines.map(|line| line.trim_end().to_owned()).collect();
         let _ =
-            write!(text, "\nexample violation (docs/design/tour.md):\n\n{}\n", lines.join("\n"));
+            write!(text, "\nexample violation (docs/design/systems.md):\n\n{}\n", lines.join("\n"));
     }
     text
 }
 
-/// The page on which every bundled system is broken.
-const TOUR: &str = include_str!("../../../docs/design/tour.md");
+/// The page that describes every bundled system.
+const SYSTEMS: &str = include_str!("../../../docs/design/systems.md");
 
-/// What the tour says of a system: a run that breaks it, and what that shows. Nothing of a system
-/// that is not on it.
-fn tour_of(name: &str) -> Option<&'static str> {
-    let (_, section) = TOUR.split_once(&format!("\n## {name}\n"))?;
+/// The run that breaks a system, and what it prints. A system that is not on the page has none.
+fn example_of(name: &str) -> Option<&'static str> {
+    let (_, section) = SYSTEMS.split_once(&format!("\n## {name}\n"))?;
     let section = section.split("\n## ").next()?;
-    // What the system is and promises was said before.
-    section.split_once("\n\n**").and_then(|(_, rest)| rest.split_once("\n\n")).map(|(_, run)| run)
+    section.split_once("\n<!-- generated example -->\n\n").map(|(_, example)| example)
 }
 
 fn option_text([name, takes, default, about]: [&str; 4]) -> String {

@@ -1,5 +1,5 @@
-//! `docs/design/tour.md`: every bundled system in a few lines, with a run that breaks it and what
-//! that run prints. The page is made here, so that no command and no picture on it can be wrong.
+//! `docs/design/systems.md` ends the section of every bundled system with a run that breaks it and
+//! what that run prints. These examples are made here, so that none of them can be wrong.
 //!
 //! ```text
 //!   cargo test -p tribunal --test all tour      is it what the runs print today?
@@ -11,19 +11,13 @@ use std::fmt::Write;
 use std::path::Path;
 use targets_systems::catalogue::{Breaks, TARGETS, Target};
 
-const PAGE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/design/tour.md");
+const PAGE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/design/systems.md");
 
 /// Seeds that are tried for a run that breaks a system.
 const SEEDS: u64 = 20;
 
-const OPENING: [&str; 2] = [
-    "For each bundled system: its claim, and a run that violates the claim, either by design or \
-     because of a planted bug (`--bug`). All runs are simulated and finish quickly. To experiment, \
-     omit `--bug`, select other faults (`tribunal list faults`) or change the seed. Each run \
-     writes a report with a timeline of its operations and faults.",
-    "[systems.md](systems.md) describes each system and its options. `tribunal show NAME` lists \
-     all of its planted bugs.",
-];
+/// The rest of a section after this marker is generated. `tribunal show` prints it too.
+const MARKER: &str = "\n<!-- generated example -->\n\n";
 
 /// A run that may break a system: what is wrong, and how it is asked for.
 struct Run {
@@ -69,58 +63,55 @@ pub(crate) fn wrapped(text: &str) -> String {
     lines.join("\n")
 }
 
-fn section(target: &Target, run: &Run, command: &str, picture: &str) -> String {
-    let claims =
-        target.claims.iter().map(|(interface, model)| format!("`{}` {model}", interface.name()));
-    let promise = format!("**Claims**: {}.", claims.collect::<Vec<_>>().join(", "));
-    let (about, promise, wrong) = (wrapped(target.about), wrapped(&promise), wrapped(&run.wrong));
-    format!(
-        "\n## {}\n\n{about}\n\n{promise}\n\n{wrong}\n\n```sh\n{command}\n```\n\n\
-         ```text\n{picture}\n```\n",
-        target.name
-    )
+fn example(run: &Run, command: &str, picture: &str) -> String {
+    format!("{}\n\n```sh\n{command}\n```\n\n```text\n{picture}\n```\n", wrapped(&run.wrong))
 }
 
-/// The section with the first run that breaks the system.
+/// The example with the first run that breaks the system.
 fn made_anew(target: &Target) -> String {
     for run in runs(target) {
         for seed in 1..=SEEDS {
             let command =
                 format!("tribunal run {} --on sim {} --seed {seed}", target.name, run.words);
             if let Some(picture) = picture(&command) {
-                return section(target, &run, &command, &picture);
+                return example(&run, &command, &picture);
             }
         }
     }
     panic!("nothing breaks {}", target.name);
 }
 
-/// The section with the run that the page has; nothing if the page has none that fits.
-fn checked(target: &Target, page: &str) -> Option<String> {
-    let (_, rest) = page.split_once(&format!("\n## {}\n", target.name))?;
-    let command = rest.split_once("```sh\n")?.1.split_once('\n')?.0;
+/// The example with the run that the page shows; nothing if that run no longer fits.
+fn checked(target: &Target, shown: &str) -> Option<String> {
+    let command = shown.split_once("```sh\n")?.1.split_once('\n')?.0;
     let run = runs(target).into_iter().find(|run| command.contains(&run.words))?;
-    Some(section(target, &run, command, &picture(command)?))
+    Some(example(&run, command, &picture(command)?))
 }
 
 #[test]
 fn the_tour_shows_what_its_commands_print() {
-    let page = std::fs::read_to_string(PAGE).unwrap_or_default();
+    let page = std::fs::read_to_string(PAGE).expect("the page exists");
     let updates = std::env::var_os("UPDATE_GOLDENFILES").is_some();
-    let sections = TARGETS.iter().map(|target| match checked(target, &page) {
-        Some(section) => section,
-        None if updates => made_anew(target),
-        None => format!("\n## {}\n\n(no run that breaks it)\n", target.name),
-    });
-    let opening = OPENING.map(wrapped).join("\n\n");
-    let sections: String = sections.collect();
-    let made = format!("# Tour of the bundled systems\n\n{opening}\n{sections}");
+    let mut sections = page.split("\n## ");
+    let mut made = sections.next().unwrap_or_default().to_owned();
+    for target in TARGETS.iter() {
+        let section = sections.next().unwrap_or_default();
+        assert_eq!(section.lines().next(), Some(target.name), "each system needs a section");
+        let (prose, shown) = section.split_once(MARKER).unwrap_or((section, ""));
+        let example = match checked(target, shown) {
+            Some(example) => example,
+            None if updates => made_anew(target),
+            None => "(no run that breaks it)\n".to_owned(),
+        };
+        let _ = write!(made, "\n## {prose}{MARKER}{example}");
+    }
+    assert_eq!(sections.next(), None, "this section describes no bundled system");
     if updates {
         std::fs::write(Path::new(PAGE), &made).expect("the page can be written");
     }
     assert!(
         made == page || updates,
-        "docs/design/tour.md is out of date: make it anew with UPDATE_GOLDENFILES=1. \
+        "docs/design/systems.md is out of date: make it anew with UPDATE_GOLDENFILES=1. \
          It should be:\n{made}"
     );
 }
