@@ -152,3 +152,10 @@ pub fn require_corpus() -> Option<PathBuf> {
     let corpus = std::env::var_os("TRIBUNAL_CORPUS").map_or_else(beside, PathBuf::from);
     require_path(Prerequisite::Corpus, &corpus).then_some(corpus)
 }
+
+/// A directory of the corpus that `scripts/fetch-corpus` cannot build, so that it may be missing.
+#[track_caller]
+pub fn require_corpus_part(name: &str) -> Option<PathBuf> {
+    let part = require_corpus()?.join(name);
+    require_path(Prerequisite::Corpus, &part).then_some(part)
+}

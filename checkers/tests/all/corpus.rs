@@ -12,7 +12,7 @@ use checkers_linearizable::semantics::NilRead;
 use checkers_linearizable::{Object, Semantics};
 use std::path::{Path, PathBuf};
 use test_support::oracle;
-use test_support::prerequisite::require_corpus;
+use test_support::prerequisite::{require_corpus, require_corpus_part};
 
 /// Evidence longer than this does not convince a person.
 const EVIDENCE_OPS_MAX: usize = 12;
@@ -158,8 +158,7 @@ fn unit_test_history(events: &[serde_json::Value]) -> History {
 
 #[test]
 fn jepsen_unit_tests_of_objects_are_judged_as_jepsen_judges_them() {
-    let Some(corpus) = require_corpus() else { return };
-    let folder = corpus.join("jepsen");
+    let Some(folder) = require_corpus_part("jepsen") else { return };
     let text = std::fs::read_to_string(folder.join("jepsen-checkers.jsonl")).expect("the cases");
     let mut judged = 0;
     for line in text.lines() {

@@ -24,7 +24,7 @@ use rayon::prelude::*;
 use serde_json::Value as Json;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
-use test_support::prerequisite::require_corpus;
+use test_support::prerequisite::{require_corpus, require_corpus_part};
 
 /// What Elle never reports.
 const OURS: [Anomaly; 9] = [
@@ -360,8 +360,7 @@ fn compare(row: &Row, table: &Table) -> Option<Result<(Why, String), String>> {
 
 #[test]
 fn verdicts_are_those_that_elle_gave_or_differ_for_a_reason() {
-    let Some(corpus) = require_corpus() else { return };
-    let folder = corpus.join("elle");
+    let Some(folder) = require_corpus_part("elle") else { return };
     let files = ["verdicts.tsv", "rand-verdicts.tsv", "planted-verdicts.tsv"];
     let rows: Vec<Row> = files.iter().flat_map(|file| rows(&folder, file)).collect();
     let mut tables: BTreeMap<&str, Table> = BTreeMap::new();

@@ -11,7 +11,7 @@ use checkers_core::history::import::{self, Format, ImportOptions};
 use checkers_core::verdict::Judgement;
 use serde_json::{Map, Value};
 use std::collections::{BTreeMap, BTreeSet};
-use test_support::prerequisite::require_corpus;
+use test_support::prerequisite::{require_corpus, require_corpus_part};
 
 /// Case, our verdict, why it is not the expected one.
 const DIFFERENT: &[(&str, &str, &str)] = &[
@@ -97,8 +97,8 @@ fn agrees(id: &str, expected: &str, judgement: &Judgement) -> Result<(), String>
 
 #[test]
 fn jepsens_own_examples_are_judged_as_jepsen_does_or_better() {
-    let Some(corpus) = require_corpus() else { return };
-    let text = std::fs::read_to_string(corpus.join("jepsen/jepsen-checkers.jsonl")).unwrap();
+    let Some(folder) = require_corpus_part("jepsen") else { return };
+    let text = std::fs::read_to_string(folder.join("jepsen-checkers.jsonl")).unwrap();
     let mut wrong = Vec::new();
     let mut judged = 0;
     for line in text.lines() {

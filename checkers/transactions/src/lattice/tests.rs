@@ -3,13 +3,13 @@
 use super::*;
 use serde_json::Value;
 use std::collections::BTreeSet;
-use test_support::prerequisite::require_corpus;
+use test_support::prerequisite::require_corpus_part;
 
 /// What ours has and Elle has not: left out where the two are compared.
 const OURS: [Anomaly; 3] = [Anomaly::GarbageRead, Anomaly::FracturedRead, Anomaly::LongFork];
 
 fn elles() -> Option<Value> {
-    let path = require_corpus()?.join("elle/lattice.json");
+    let path = require_corpus_part("elle")?.join("lattice.json");
     let text = std::fs::read_to_string(path).expect("the corpus has the lattice");
     Some(serde_json::from_str(&text).expect("the lattice is JSON"))
 }
