@@ -244,6 +244,15 @@ def _source_lines(tree: ast.AST, line: int, includes_itself: bool) -> list[range
     return [lines_of(it) for it in sources if includes_itself or it not in own]
 
 
+class _LineTimes:
+    """When a line of one frame has run. It may run several times, as in a loop."""
+
+    def __init__(self, began_ns: int) -> None:
+        self.first_began_ns = self.began_ns = began_ns
+        self.ended_ns = sys.maxsize
+        self.raised_ns: int | None = None
+
+
 class _ExploredTest:
     """Announces the body of the one test of this process, and repeats it when it is told to."""
 
@@ -257,13 +266,11 @@ class _ExploredTest:
         self._path = ""
         self._abort_line: int | None = None
         self._lines_reached_ns: dict[int, int] = {}
-        # The latest time of each kind of trace event, by the frame's id and its line.
-        self._event_times_ns: dict[tuple[str, int, int], int] = {}
-        # By the frame's id: its current line, and when each line first began and last ended.
-        self._current_lines: dict[int, int] = {}
-        self._line_spans_ns: dict[tuple[int, int], list[int]] = {}
-        # By the ids of an exception and of its first frame: when the test's statement began during
-        # which it was raised.
+        # For the frames of the test's file, in any thread, by the frame's id and the line.
+        self._line_times: dict[tuple[int, int], _LineTimes] = {}
+        self._current_lines: dict[int, _LineTimes] = {}
+        # By the ids of an exception and of its first frame: when the latest statement began before
+        # it was raised.
         self._origins_ns: dict[tuple[int, int], int] = {}
         self._statement_began_ns = 0
         self._code: object = None
@@ -373,7 +380,7 @@ class _ExploredTest:
             self._end(True, None)
 
     def _begin(self) -> None:
-        if self._event_times_ns:
+        if self._line_times:
             gc.collect()  # The frames of an earlier failure may still hold connections.
         order = self._send(
             "begins",
@@ -389,10 +396,10 @@ class _ExploredTest:
             # Unlike a thread of `threading`, a test that looks for leaked threads does not see it.
             arguments = (self._body_lock, order["watch"]["milliseconds"] / 1000, _thread.get_ident())
             _thread.start_new_thread(self._watch, arguments)
-        self._lines_reached_ns, self._event_times_ns, self._earlier_tracer = {}, {}, sys.gettrace()
-        self._current_lines, self._line_spans_ns, self._origins_ns = {}, {}, {}
+        self._lines_reached_ns, self._line_times, self._current_lines = {}, {}, {}
+        self._origins_ns, self._earlier_tracer = {}, sys.gettrace()
         self._earlier_thread_tracer = getattr(threading, "_trace_hook", None)
-        threading.settrace(self._trace_origins)
+        threading.settrace(self._trace)
         sys.settrace(self._trace)
 
     def _watch(self, body_lock: Any, seconds: float, test_thread: int) -> None:
@@ -412,16 +419,17 @@ class _ExploredTest:
         """Notes when each statement begins and raises, which shows whether it got past a fault."""
         if frame.f_code.co_filename != self._path:
             return self._trace_origins(frame, event, argument)
-        if event in ("line", "exception"):
-            self._event_times_ns[event, id(frame), frame.f_lineno] = self._now_ns()
         if event == "exception":
+            # A generator of a fixture resumes in a line that began before the body.
+            times = self._line_times.setdefault((id(frame), frame.f_lineno), _LineTimes(0))
+            times.raised_ns = self._now_ns()
             self._trace_origins(frame, event, argument)
         elif event == "line":
             self._begin_line(frame)
-            # A failure at the line of a fault shows what the test itself then leaves behind.
-            if frame.f_lineno == self._abort_line:
-                raise TribunalError("this run of the test is aborted on purpose")
             if frame.f_code is self._code:
+                # A failure at the line of a fault shows what the test itself then leaves behind.
+                if frame.f_lineno == self._abort_line:
+                    raise TribunalError("this run of the test is aborted on purpose")
                 if self._last_line is not None and frame.f_lineno > self._last_line:
                     raise _PastLastLine
                 self._lines_reached_ns.setdefault(frame.f_lineno, self._now_ns())
@@ -429,10 +437,10 @@ class _ExploredTest:
 
     def _begin_line(self, frame: FrameType) -> None:
         now = self._statement_began_ns = self._now_ns()
-        if id(frame) in self._current_lines:
-            self._line_spans_ns[id(frame), self._current_lines[id(frame)]][1] = now
-        self._current_lines[id(frame)] = frame.f_lineno
-        self._line_spans_ns.setdefault((id(frame), frame.f_lineno), [now, now])[1] = sys.maxsize
+        times = self._line_times.setdefault((id(frame), frame.f_lineno), _LineTimes(now))
+        self._current_lines.get(id(frame), times).ended_ns = now
+        self._current_lines[id(frame)] = times
+        times.began_ns, times.ended_ns = now, sys.maxsize
 
     def _source_times(self, places: list[tuple[int, int]]) -> list[tuple[int, int]]:
         """Returns when the statements ran whose results have led to a failure at these places."""
@@ -445,8 +453,8 @@ class _ExploredTest:
         times = []
         for place in places:
             for lines in _source_lines(tree, place[1], place is places[-1]):
-                spans = [self._line_spans_ns.get((place[0], line), []) for line in lines]
-                moments = [moment for span in spans for moment in span]
+                spans = [self._line_times.get((place[0], line)) for line in lines]
+                moments = [ns for it in spans if it for ns in (it.first_began_ns, it.ended_ns)]
                 times += [(min(moments), max(moments))] if moments else []
         return times if len(times) <= _SOURCES_MAX else []
 
@@ -475,16 +483,19 @@ class _ExploredTest:
                 for frame, line in traceback.walk_tb(error.__traceback__)
                 if frame.f_code.co_filename == self._path
             ]
-            began = [self._event_times_ns.get(("line", *place), 0) for place in places]
-            raised = self._event_times_ns.get(("exception", *places[-1])) if places else None
+            times = [self._line_times.get(place, _LineTimes(0)) for place in places]
+            raised = times[-1].raised_ns if times else None
             if raised is not None:
                 *_, (first_frame, _) = traceback.walk_tb(error.__traceback__)
+                began = max(it.began_ns for it in times)
+                # The innermost statement is the future's own, if it runs code of the test's file.
                 origin = self._origins_ns.get((id(error), id(first_frame)), raised)
-                is_deferred = origin < max(began) and _is_result_of_future(error)
+                origin = min(origin, times[-1].began_ns)
+                is_deferred = origin < began and _is_result_of_future(error)
                 is_assertion = isinstance(error, _ASSERTIONS)
                 yield {
                     "is_assertion": is_assertion,
-                    "began_ns": origin if is_deferred else max(began),
+                    "began_ns": origin if is_deferred else began,
                     "raised_ns": raised,
                     "sources_ns": self._source_times(places) if is_assertion else [],
                 }

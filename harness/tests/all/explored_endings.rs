@@ -182,7 +182,8 @@ def test(stock): reserve(stock)",
 fn an_error_may_reach_the_test_through_a_future() {
     let Some(project) = Project::new() else { return };
     let in_thread = "from concurrent.futures import ThreadPoolExecutor, wait
-def reserve_later(stock, item): __import__('time').sleep(0.2); stock.reserve(item)
+def reserve_later(stock, item):
+    __import__('time').sleep(0.2); stock.reserve(item)
 def test(stock):
     futures = [ThreadPoolExecutor().submit(reserve_later, stock, new_item())]
     wait(futures)
@@ -202,7 +203,10 @@ def test(stock):
     let stored_error = "def test(stock):
     stock.reserve(new_item())
     if stock.has_lost_connection: raise stock.error";
-    for test in [later_check, stored_error] {
+    let checks_in_thread = ["stock.find(item)", "assert not stock.has_lost_connection"].map(|it| {
+        in_thread.replace("; stock.reserve(item)", &format!("; stock.reserve(item)\n    {it}"))
+    });
+    for test in [later_check, stored_error, &checks_in_thread[0], &checks_in_thread[1]] {
         project.explore("swallow", LOST_WRITE, test, (2, &["an effect is missing"]));
     }
 }
@@ -210,21 +214,26 @@ def test(stock):
 #[test]
 fn the_lost_reply_of_a_pipeline_in_several_packets_is_listed_as_not_tested() {
     let Some(project) = Project::new() else { return };
+    // The first request is a handshake, which has no step. Its reply comes before the second one.
     let test = r#"import socket, time
 def test():
     with socket.create_connection(('db', 6379)) as connection:
-        connection.sendall(encode('BLPOP', 'nothing', '0.5'))
-        time.sleep(0.1)
-        connection.sendall(encode('RPUSH', 'reserved', new_item()))
+        connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         replies = connection.makefile()
-        assert replies.readline() and replies.readline()"#;
-    let (flags, limit) = ("--faults lost-replies --calls RPUSH", "because it may be pipelined");
-    project.explore("none", flags, test, (0, &[limit]));
-    let in_turns = test.replace("sleep(0.1)", "sleep(2)");
+        connection.sendall(encode('SELECT', '0'))
+        time.sleep(0.005)
+        connection.sendall(encode('RPUSH', 'reserved', new_item()))
+        assert replies.readline()"#;
+    let (flags, limit) = ("--faults lost-replies", "the loss of all replies to a pipeline");
+    let pipeline = format!("{test} and replies.readline()");
+    project.explore("none", flags, &pipeline, (0, &[limit]));
+    let in_turns = test.replace("time.sleep(0.005)", "replies.readline()");
     assert!(!project.explore("none", flags, &in_turns, (0, &[])).contains(limit));
-    let transaction = in_turns.replace("encode('BLPOP', 'nothing', '0.5')", "encode('MULTI')");
-    let transaction = transaction.replace("new_item()))", "new_item()) + encode('EXEC'))");
-    project.explore("none", "--faults lost-replies", &transaction, (0, &[limit]));
+    let impatient = "import timeit
+def test(stock):
+    assert min(timeit.repeat(lambda: call('PING'), number=1, repeat=20)) < 0.05
+    stock.reserve(new_item())";
+    project.explore("none", flags, impatient, (0, &["in the run with delayed requests"]));
 }
 
 #[test]
@@ -284,7 +293,8 @@ fn recovery_is_tested_with_the_fixtures_of_the_first_run() {
     ] {
         project.explore("leak", LOST_WRITE, test, (2, &["only with new fixtures"]));
         let text = project.explore("none", LOST_WRITE, test, (0, &[]));
-        assert!(!text.contains("NOT TESTED: the recovery"), "{text}");
+        let limit = if test.contains("assert") { "NOT TESTED: the recovery" } else { "NOT TESTED" };
+        assert!(!text.contains(limit), "{text}");
     }
 }
 

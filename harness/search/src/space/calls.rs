@@ -4,7 +4,7 @@ use checkers_core::service::calls::Call;
 use nemesis::scenario::Roster;
 use nemesis::scenario::step::{Action, Directed, Effect, StepKind, Target, Wording};
 use targets_core::connections::{ConnectionEffect, ConnectionFault, Replies};
-use targets_core::links::NodeId;
+use targets_core::links::{Link, NodeId};
 
 const EFFECTS: [ConnectionEffect; 6] = [
     ConnectionEffect::DropRequest,
@@ -33,6 +33,18 @@ pub(crate) fn step_at(
     replies: Replies,
     roster: &Roster,
 ) -> Option<StepKind> {
+    let mut fault = ConnectionFault::new(effect, replies);
+    fault.named = Some(call.name.clone());
+    step_between_ends(call, Effect::Connections(fault), roster)
+}
+
+/// Delays all packets from the caller of this call to its server.
+pub(crate) fn delay_of_requests(call: &Call, delay_ms: u32, roster: &Roster) -> Option<StepKind> {
+    let link = Link { delay_us: delay_ms * 1000, ..Link::default() };
+    step_between_ends(call, Effect::Link(link), roster)
+}
+
+fn step_between_ends(call: &Call, effect: Effect, roster: &Roster) -> Option<StepKind> {
     let [callers, servers] = [&call.caller, &call.server].map(|role| {
         let nodes = (0..).map(NodeId).zip(&roster.labels);
         Vec::from_iter(nodes.filter(|(_, label)| label.role == *role).map(|(node, _)| node))
@@ -41,12 +53,13 @@ pub(crate) fn step_at(
     if callers.iter().chain(&servers).any(is_spared) {
         return None;
     }
-    let mut fault = ConnectionFault::new(effect, replies);
-    fault.named = Some(call.name.clone());
-    let directed = Directed { effect: Effect::Connections(fault), text: Wording::default() };
+    // A fault of connections is written in the direction of its replies.
+    let (from, to) =
+        if matches!(effect, Effect::Link(_)) { (callers, servers) } else { (servers, callers) };
+    let directed = Directed { effect, text: Wording::default() };
     let step = StepKind::Inject {
-        action: Action::Directed(directed, Some(Target::Nodes(callers))),
-        target: Target::Nodes(servers),
+        action: Action::Directed(directed, Some(Target::Nodes(to))),
+        target: Target::Nodes(from),
         length_ms: None,
     };
     // This also keeps a name with quotes or semicolons from becoming further steps.

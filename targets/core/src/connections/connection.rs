@@ -46,8 +46,8 @@ pub(super) struct Exchange {
     pub(super) reply: Option<Outcome>,
     /// False for the reply to a request that was reported before.
     pub(super) is_new: bool,
-    /// Whether it was sent in a later segment than a request whose reply it has not waited for, or
-    /// than the commands that it executes. Timing then decides which replies share a segment.
+    /// Whether it was sent in a later segment than a request whose reply it has not waited for.
+    /// Timing then decides which replies share a segment.
     pub(super) is_pipelined: bool,
     /// Whether the server has reported that no transaction is open after it.
     leaves_no_transaction: bool,
@@ -90,8 +90,6 @@ pub(super) struct Connection {
     pub(super) decision: Decision,
     /// Until then, a reset is put off: requests are delivered, and replies are lost.
     pub(super) reset_due_ns: Option<u64>,
-    /// When the first request of a transaction was sent that has not ended yet.
-    first_queued_ns: Option<u64>,
 }
 
 impl Connection {
@@ -127,12 +125,7 @@ impl Connection {
         Some(match event {
             Event::Push(request) => begin(request, Some(Outcome::Data)),
             Event::Request(number, request) => {
-                let mut exchange = begin(request, None);
-                // A quick server answers each command before the next arrives, even in a pipeline.
-                exchange.is_pipelined = exchange.request.executes_queue()
-                    && self.first_queued_ns.is_some_and(|it| it < request_ns);
-                self.first_queued_ns = (exchange.request.class == Class::InTransaction)
-                    .then(|| self.first_queued_ns.unwrap_or(request_ns));
+                let exchange = begin(request, None);
                 self.unanswered.retain(|it| it.0 != number);
                 self.unanswered.truncate(UNANSWERED_MAX);
                 self.unanswered.push_front((number, exchange.clone()));

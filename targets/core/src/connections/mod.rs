@@ -163,7 +163,7 @@ pub struct Call {
     pub accepted_writes: u64,
     /// False if each of its requests is known to be a read.
     pub may_write: bool,
-    /// Whether one of its requests has ended or continued a pipeline of several packets.
+    /// Whether one of its requests has continued a pipeline of several packets.
     pub is_pipelined: bool,
     pub hits: BTreeMap<ConnectionEffect, u64>,
     /// The fingerprints of its requests and of its replies, since the observer last began.

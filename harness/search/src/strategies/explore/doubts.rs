@@ -3,19 +3,11 @@
 use super::varying_effects::effects_of;
 use super::{Exploration, State, TRIES_MAX, has_same_order, summary};
 use crate::analysis::observation::Observation;
-use crate::space::calls::describe;
 use checkers_core::service::exploration::{AttemptResult, NewEffects, SameFixtures, TestEnd};
 use checkers_core::service::listing::Guarantee;
 use harness_config::checks::FIXTURE_RECOVERY;
 
 impl Exploration {
-    /// A pipeline shows only if the server is slower than its caller, so every run is searched.
-    pub(super) fn note_pipelines(&mut self, observed: &Observation) {
-        let calls = self.name_calls(&observed.calls.clone().unwrap_or_default()).calls;
-        self.pipelined
-            .extend(calls.iter().filter(|it| it.is_pipelined && !it.is_read).map(describe));
-    }
-
     /// The attempt at this position already has the state that its verdict gives it.
     pub(super) fn note_doubts(&mut self, position: usize, observed: &Observation) {
         let result = observed.attempt.clone().unwrap_or_default();

@@ -7,6 +7,7 @@
 
 mod doubts;
 mod partial_runs;
+mod pipelines;
 mod plan;
 mod steps;
 mod summary;
@@ -29,6 +30,7 @@ use harness_config::values::{AttemptMode, Baseline};
 use harness_run::executor::outcome::CaseOutcome;
 use nemesis::registry::FaultSelection;
 use partial_runs::PartialRun;
+use pipelines::Pipelines;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -81,8 +83,7 @@ pub(crate) struct Exploration {
     /// The steps that lack effects, and passed because the failure of the test was taken for the
     /// report of an error.
     steps_with_presumed_error: BTreeSet<String>,
-    /// The calls that may write, and whose requests were sent before an earlier reply.
-    pipelined: BTreeSet<String>,
+    pipelines: Pipelines,
     /// The first step after which the test hung, with its stack.
     hang: Option<(String, Vec<String>)>,
     /// The calls that `--calls` leaves out.
@@ -197,6 +198,11 @@ impl Strategy for Explorer {
         if let Some(last_line) = exploration.begin_partial_run() {
             spec.baseline = Some(Baseline { has_body: true, last_line, ..Baseline::default() });
             spec.attempt = Some(AttemptMode::Once);
+        } else if let Some(scenario) = exploration.pipelines.begin_run() {
+            (spec.scenario, spec.attempt) = (Some(scenario), Some(AttemptMode::Once));
+            let has_body = exploration.baseline.has_body;
+            spec.baseline = Some(Baseline { has_body, ..Baseline::default() });
+            spec.op_timeout = command_timeout(exploration.command_ms, TRIES_MAX);
         } else if let Some(attempt) =
             exploration.attempts.iter_mut().find(|it| it.state == State::Waiting)
         {
@@ -207,10 +213,7 @@ impl Strategy for Explorer {
             (baseline.last_line, baseline.effects_until_line) =
                 attempt.effects_until_line.unwrap_or_default();
             spec.baseline = Some(baseline);
-            // The machine may have become busier since the baseline, so each try waits longer.
-            let slowdown = SLOWDOWN_MAX * attempt.tries.min(TRIES_MAX).pow(2);
-            spec.op_timeout =
-                slowdown * Duration::from_millis(exploration.command_ms) + SLOWDOWN_MARGIN;
+            spec.op_timeout = command_timeout(exploration.command_ms, attempt.tries);
             // Old fixtures are not awaited if they never work twice, or if a pass is ruled out.
             if exploration.baseline.repeats_body
                 && (!exploration.keeps_fixtures || exploration.gap.is_some())
@@ -236,7 +239,9 @@ impl Strategy for Explorer {
     fn observe(&self, observed: &Observation, knowledge: &mut Knowledge) {
         let (exploration, step) =
             (knowledge.exploration.get_or_insert_default(), &observed.case.spec.scenario);
-        exploration.note_pipelines(observed);
+        if exploration.pipelines.is_run(observed) {
+            return exploration.end_delayed_run(observed);
+        }
         let mut attempts = exploration.attempts.iter();
         let Some(position) = attempts.position(|it| Some(&it.step) == step.as_ref()) else {
             match observed.case.spec.baseline.map_or(0, |it| it.last_line) {
@@ -276,6 +281,12 @@ impl Strategy for Explorer {
             exploration.plan_attempts(&seen, &observed.case, self);
         }
     }
+}
+
+/// The machine may have become busier since the baseline, so each try waits longer.
+fn command_timeout(baseline_ms: u64, tries: u32) -> Duration {
+    let slowdown = SLOWDOWN_MAX * tries.min(TRIES_MAX).pow(2);
+    slowdown * Duration::from_millis(baseline_ms) + SLOWDOWN_MARGIN
 }
 
 /// Whether the effects occur as in the baseline, of which some may be missing.
@@ -321,7 +332,7 @@ impl Exploration {
         if std::mem::take(&mut self.needs_baseline) {
             return 1;
         }
-        let partial_runs = self.plan_partial_runs();
+        let other_runs = self.plan_partial_runs() + usize::from(self.pipelines.is_run_due());
         let survives_aborts = self.survives_aborts();
         // Timing may change a few calls, but not most.
         let may_be_timing = !self.lacks_most_calls();
@@ -348,7 +359,7 @@ impl Exploration {
                 _ => {}
             }
         }
-        (partial_runs + self.steps_in(|state| *state == State::Waiting).len()) as u64
+        (other_runs + self.steps_in(|state| *state == State::Waiting).len()) as u64
     }
 
     fn steps_without_call(&self) -> Vec<&str> {

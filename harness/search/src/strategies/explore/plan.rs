@@ -92,9 +92,11 @@ impl Exploration {
                 varying_names::TOKENS_OF_CALL_MAX
             )
         }));
-        for calls in [&first_calls, calls] {
-            self.plan_attempts(&self.name_calls(calls), &baseline.case, explorer);
+        let named = [&first_calls, calls].map(|it| self.name_calls(it));
+        for calls in &named {
+            self.plan_attempts(calls, &baseline.case, explorer);
         }
+        self.plan_delayed_run(&named, &baseline.case.roster());
         let has_verify = baseline
             .judgements
             .iter()

@@ -120,16 +120,7 @@ impl Exploration {
                 count(self.steps_with_presumed_error.len() as u64, "step")
             )
         });
-        let lost_replies = self.attempts.iter().filter(|it| it.loses_reply);
-        let pipelined = lost_replies
-            .filter(|it| it.state == State::Passed && self.pipelined.contains(&it.call));
-        let pipelined = BTreeSet::from_iter(pipelined.map(|it| &it.call));
-        let of_pipelines = pipelined.into_iter().map(|call| {
-            format!(
-                "other ways to lose the reply to {call}, because it may be pipelined, and timing \
-                 then decides whether the replies before it are lost too"
-            )
-        });
+        let of_pipelines = self.untested_pipelines();
         let skipped = self.attempts.iter().filter(|it| it.state == State::Skipped);
         let scopes = BTreeSet::from_iter(skipped.flat_map(|it| &it.timeout_scope));
         let of_holds = scopes.into_iter().map(|scope| {

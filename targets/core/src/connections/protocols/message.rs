@@ -139,11 +139,6 @@ impl Request {
         Self { fingerprint: hash(text), is_unreadable: true, ..Self::new(name, text) }
     }
 
-    /// Whether it executes queued commands, as `EXEC` does.
-    pub(crate) fn executes_queue(&self) -> bool {
-        !self.queued_text.is_empty()
-    }
-
     pub(super) fn handshake_if(self, is_handshake: bool) -> Self {
         if is_handshake { Self { class: Class::Handshake, ..self } } else { self }
     }

@@ -1,0 +1,87 @@
+//! Finds the calls that are sent in pipelines. Pure.
+//!
+//! A quick server answers each request of a pipeline before the next one arrives, so the packets
+//! look as if the caller had waited. In the *delayed run*, requests take longer to arrive, and only
+//! those of a pipeline overlap.
+
+use super::{Exploration, State};
+use crate::analysis::observation::Observation;
+use crate::space::calls::{delay_of_requests, describe};
+use checkers_core::service::calls::Calls;
+use checkers_core::service::exploration::TestEnd;
+use nemesis::scenario::Roster;
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeSet;
+
+/// Longer than the pause between two requests of a pipeline on a busy machine.
+const DELAY_MS_MAX: u64 = 50;
+/// A test with many requests gets a shorter delay, so that the delays add up to about this time.
+const TOTAL_DELAY_MS: u64 = 10_000;
+const INCOMPLETE_SEARCH: &str = "the loss of all replies to a pipeline, because the test did not \
+    pass in the run with delayed requests, which shows whether it has any";
+
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub(super) struct Pipelines {
+    /// The scenario of the delayed run, if one is needed.
+    scenario: Option<String>,
+    has_begun: bool,
+    /// Otherwise it may have ended before some of its pipelines.
+    has_test_passed: bool,
+    /// The calls that may write, and whose requests were sent before an earlier reply.
+    calls: BTreeSet<String>,
+}
+
+impl Pipelines {
+    pub(super) fn is_run_due(&self) -> bool {
+        self.scenario.is_some() && !self.has_begun
+    }
+
+    /// Returns the scenario of the delayed run, once.
+    pub(super) fn begin_run(&mut self) -> Option<String> {
+        let scenario = self.scenario.clone().filter(|_| !self.has_begun)?;
+        self.has_begun = true;
+        Some(scenario)
+    }
+
+    pub(super) fn is_run(&self, observed: &Observation) -> bool {
+        self.has_begun && self.scenario == observed.case.spec.scenario
+    }
+}
+
+impl Exploration {
+    /// Delays the links on which a step loses the reply to a write.
+    pub(super) fn plan_delayed_run(&mut self, baselines: &[Calls; 2], roster: &Roster) {
+        let losses = self.attempts.iter().filter(|it| it.loses_reply);
+        let losses = BTreeSet::from_iter(losses.map(|it| &it.call));
+        let calls = baselines.iter().flat_map(|it| &it.calls);
+        let writes = calls.filter(|it| !it.is_read && losses.contains(&describe(it)));
+        let requests: u64 = baselines[0].calls.iter().map(|it| it.count).sum();
+        let delay_ms = (TOTAL_DELAY_MS / requests.max(1)).clamp(1, DELAY_MS_MAX) as u32;
+        let steps = writes.filter_map(|call| delay_of_requests(call, delay_ms, roster));
+        let steps = BTreeSet::from_iter(steps.map(|it| it.print(roster)));
+        self.pipelines.scenario = steps.into_iter().reduce(|all, step| format!("{all}; {step}"));
+    }
+
+    pub(super) fn end_delayed_run(&mut self, observed: &Observation) {
+        let calls = self.name_calls(&observed.calls.clone().unwrap_or_default()).calls;
+        let pipelined = calls.iter().filter(|it| it.is_pipelined && !it.is_read);
+        self.pipelines.calls = pipelined.map(describe).collect();
+        self.pipelines.has_test_passed =
+            observed.attempt.as_ref().is_some_and(|it| it.test.end == TestEnd::Passed);
+    }
+
+    /// A pipelined call may have passed the loss of its reply only by lucky timing.
+    pub(super) fn untested_pipelines(&self) -> Vec<String> {
+        let passed = self.attempts.iter().filter(|it| it.loses_reply && it.state == State::Passed);
+        let passed = BTreeSet::from_iter(passed.map(|it| it.call.clone()));
+        let of_calls = passed.intersection(&self.pipelines.calls).map(|call| {
+            format!(
+                "the loss of all replies to a pipeline with {call}, because its step may have lost \
+                 only the later ones"
+            )
+        });
+        let is_search_incomplete = self.pipelines.has_begun && !self.pipelines.has_test_passed;
+        of_calls.chain(is_search_incomplete.then(|| INCOMPLETE_SEARCH.to_owned())).collect()
+    }
+}
