@@ -39,7 +39,7 @@ class Verdicts(unittest.TestCase):
             "mutex/good/a.edn",
             "mutex/bad/b.edn",
             "mutex/bad/b.html",
-            f"mutex/bad/{script.OMITTED}",
+            f"mutex/bad/{script.OMITTED[0]}",
             "stack/good/c.edn",
         ]
         self.assertEqual(
