@@ -45,6 +45,7 @@ _EXCEPTIONS_MAX = 20
 _LINES_MAX = 1000
 _SOURCES_MAX = 100
 _ASSERTIONS = (AssertionError, pytest.fail.Exception)
+_CAN_AWAIT = inspect.CO_COROUTINE | inspect.CO_GENERATOR | inspect.CO_ASYNC_GENERATOR
 
 
 class TribunalError(Exception):
@@ -199,12 +200,23 @@ def _describe_stacks(test_thread: int, test_path: str) -> list[str]:
     return [it.encode(errors="replace").decode() for it in lines[:_STACK_LINES_MAX]]
 
 
-def _is_result_of_future(error: BaseException) -> bool:
+def _is_result_of_task(error: BaseException) -> bool:
     """A connection may raise a stored error too, but only for a further call."""
     task_type = getattr(sys.modules.get("asyncio"), "Task", ())
-    future_type = getattr(sys.modules.get("concurrent.futures"), "Future", ())
-    futures = (it for it in gc.get_objects() if issubclass(type(it), (task_type, future_type)))
-    return any(getattr(it, "_exception", None) is error for it in futures)
+    tasks = (it for it in gc.get_objects() if issubclass(type(it), task_type))
+    return any(getattr(it, "_exception", None) is error for it in tasks)
+
+
+def _related_exceptions(error: BaseException) -> list[BaseException]:
+    """Returns an exception, its contexts, and the members of groups, such as a TaskGroup's."""
+    found = [error]
+    for known in found:  # The list grows.
+        members = getattr(known, "exceptions", ())
+        for other in (known.__context__, *(members if isinstance(members, tuple) else ())):
+            is_new = isinstance(other, BaseException) and all(it is not other for it in found)
+            if other is not None and is_new and len(found) < _EXCEPTIONS_MAX:
+                found.append(other)
+    return found
 
 
 def _variables(nodes: Iterable[ast.AST]) -> set[str]:
@@ -223,7 +235,17 @@ def _own_parts(statement: ast.AST) -> tuple[list[ast.expr], list[ast.expr]]:
     return [it for it in targets if it is not None], values
 
 
-def _source_lines(tree: ast.AST, line: int, includes_itself: bool) -> list[range]:
+def _changed_variables(statement: ast.stmt, frame: FrameType) -> set[str]:
+    """Returns what a statement assigns, and the collection that it fills, as `append` does."""
+    changed = _variables(_own_parts(statement)[0])
+    if isinstance(statement, ast.Expr) and isinstance(statement.value, ast.Call):
+        name = getattr(getattr(statement.value.func, "value", None), "id", "")
+        if type(frame.f_locals.get(name)) in (list, dict, set):
+            changed.add(name)
+    return changed
+
+
+def _source_lines(tree: ast.AST, frame: FrameType, line: int, includes_itself: bool) -> list[range]:
     """Returns the lines of the statements whose results decide the statement at this line."""
 
     def lines_of(statement: ast.stmt) -> range:
@@ -237,7 +259,7 @@ def _source_lines(tree: ast.AST, line: int, includes_itself: bool) -> list[range
         statements = [it for it in ast.walk(functions[-1]) if isinstance(it, ast.stmt)]
     own = [it for it in around if line in lines_of(it)]
     sources = own + [it for it in around if isinstance(it, (ast.If, ast.While))]
-    assigned = [(it, _variables(_own_parts(it)[0])) for it in statements]
+    assigned = [(it, _changed_variables(it, frame)) for it in statements]
     for source in sources:  # The list grows until it has the sources of all sources.
         read = _variables(_own_parts(source)[1])
         sources += [it for it, names in assigned if names & read and it not in sources]
@@ -270,8 +292,11 @@ class _ExploredTest:
         self._line_times: dict[tuple[int, int], _LineTimes] = {}
         self._current_lines: dict[int, _LineTimes] = {}
         # By the ids of an exception and of its first frame: when the latest statement began before
-        # it was raised.
-        self._origins_ns: dict[tuple[int, int], int] = {}
+        # it was raised, and in which thread it was raised.
+        self._origins: dict[tuple[int, int], tuple[int, int]] = {}
+        # The ids of the outermost frames of the asynchronous tasks that have run during the body.
+        self._tasks: set[int] = set()
+        self._has_started_thread = False
         self._statement_began_ns = 0
         self._code: object = None
         self._last_line: int | None = None
@@ -397,9 +422,10 @@ class _ExploredTest:
             arguments = (self._body_lock, order["watch"]["milliseconds"] / 1000, _thread.get_ident())
             _thread.start_new_thread(self._watch, arguments)
         self._lines_reached_ns, self._line_times, self._current_lines = {}, {}, {}
-        self._origins_ns, self._earlier_tracer = {}, sys.gettrace()
+        self._origins, self._tasks, self._has_started_thread = {}, set(), False
+        self._earlier_tracer = sys.gettrace()
         self._earlier_thread_tracer = getattr(threading, "_trace_hook", None)
-        threading.settrace(self._trace)
+        threading.settrace(self._trace_new_thread)
         sys.settrace(self._trace)
 
     def _watch(self, body_lock: Any, seconds: float, test_thread: int) -> None:
@@ -407,16 +433,25 @@ class _ExploredTest:
             command = self._command("hangs", {"stack": _describe_stacks(test_thread, self._path)})
             self._start(command, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL).wait()
 
+    def _trace_new_thread(self, frame: FrameType, event: str, argument: Any) -> Any:
+        self._has_started_thread = True
+        sys.settrace(self._trace)
+        return self._trace(frame, event, argument)
+
     def _trace_origins(self, frame: FrameType, event: str, argument: Any) -> Any:
         """Notes when each exception arises, since a future may hand it to the test much later."""
         if event == "call":
             frame.f_trace_lines = False
         elif event == "exception" and argument[2] is not None and argument[2].tb_next is None:
-            self._origins_ns[id(argument[1]), id(frame)] = self._statement_began_ns
+            origin = (self._statement_began_ns, _thread.get_ident())
+            self._origins[id(argument[1]), id(frame)] = origin
         return self._trace_origins
 
     def _trace(self, frame: FrameType, event: str, argument: Any) -> Any:
         """Notes when each statement begins and raises, which shows whether it got past a fault."""
+        if event == "call" and frame.f_code.co_flags & inspect.CO_COROUTINE:
+            is_awaited = frame.f_back is not None and frame.f_back.f_code.co_flags & _CAN_AWAIT
+            self._tasks.update([] if is_awaited else [id(frame)])
         if frame.f_code.co_filename != self._path:
             return self._trace_origins(frame, event, argument)
         if event == "exception":
@@ -442,7 +477,7 @@ class _ExploredTest:
         self._current_lines[id(frame)] = times
         times.began_ns, times.ended_ns = now, sys.maxsize
 
-    def _source_times(self, places: list[tuple[int, int]]) -> list[tuple[int, int]]:
+    def _source_times(self, places: list[tuple[FrameType, int]]) -> list[tuple[int, int]]:
         """Returns when the statements ran whose results have led to a failure at these places."""
         if "end_lineno" not in ast.stmt._attributes:  # Python 3.7 lacks it.
             return []
@@ -452,8 +487,8 @@ class _ExploredTest:
             return []
         times = []
         for place in places:
-            for lines in _source_lines(tree, place[1], place is places[-1]):
-                spans = [self._line_times.get((place[0], line)) for line in lines]
+            for lines in _source_lines(tree, *place, place is places[-1]):
+                spans = [self._line_times.get((id(place[0]), line)) for line in lines]
                 moments = [ns for it in spans if it for ns in (it.first_began_ns, it.ended_ns)]
                 times += [(min(moments), max(moments))] if moments else []
         return times if len(times) <= _SOURCES_MAX else []
@@ -464,42 +499,42 @@ class _ExploredTest:
         frames = traceback.extract_tb(error.__traceback__)
         line = next((it.lineno for it in reversed(frames) if it.filename == self._path), None)
         message = _describe_error(error).splitlines()[0]
+        exceptions = filter(None, map(self._describe_exception, _related_exceptions(error)))
+        has_threads = self._has_started_thread or threading.active_count() > 1
         return {
             "is_assertion": isinstance(error, _ASSERTIONS),
             "message": message.replace("AssertionError: ", "", 1),
             "failed_line": line,
             "last_line": max(self._lines_reached_ns, default=None),
             "lines_reached_ns": list(self._lines_reached_ns.items())[:_LINES_MAX],
-            "exceptions": list(self._describe_exceptions(error))[::-1],
+            "exceptions": sorted(exceptions, key=lambda it: it["raised_ns"]),
+            "is_concurrent": has_threads or len(self._tasks) > 1,
         }
 
-    def _describe_exceptions(self, error: BaseException | None) -> Iterator[dict[str, object]]:
-        """Describes an exception and its contexts, as far as they have reached the test's file."""
-        for _ in range(_EXCEPTIONS_MAX):
-            if error is None:
-                return
-            places = [
-                (id(frame), line)
-                for frame, line in traceback.walk_tb(error.__traceback__)
-                if frame.f_code.co_filename == self._path
-            ]
-            times = [self._line_times.get(place, _LineTimes(0)) for place in places]
-            raised = times[-1].raised_ns if times else None
-            if raised is not None:
-                *_, (first_frame, _) = traceback.walk_tb(error.__traceback__)
-                began = max(it.began_ns for it in times)
-                # The innermost statement is the future's own, if it runs code of the test's file.
-                origin = self._origins_ns.get((id(error), id(first_frame)), raised)
-                origin = min(origin, times[-1].began_ns)
-                is_deferred = origin < began and _is_result_of_future(error)
-                is_assertion = isinstance(error, _ASSERTIONS)
-                yield {
-                    "is_assertion": is_assertion,
-                    "began_ns": origin if is_deferred else began,
-                    "raised_ns": raised,
-                    "sources_ns": self._source_times(places) if is_assertion else [],
-                }
-            error = error.__context__
+    def _describe_exception(self, error: BaseException) -> dict[str, Any] | None:
+        """Returns nothing unless it has passed through a statement of the test's file."""
+        stack = list(traceback.walk_tb(error.__traceback__))
+        # The frames of a thread that is older than the body have no times.
+        places = [
+            (frame, line)
+            for frame, line in stack
+            if frame.f_code.co_filename == self._path and (id(frame), line) in self._line_times
+        ]
+        times = [self._line_times[id(frame), line] for frame, line in places]
+        if not times or times[-1].raised_ns is None:
+            return None
+        began, own_thread = max(it.began_ns for it in times), _thread.get_ident()
+        origin, thread = self._origins.get((id(error), id(stack[-1][0])), (began, own_thread))
+        # The innermost statement is that of the thread or task, if it runs code of the test's file.
+        origin = min(origin, times[-1].began_ns)
+        is_deferred = origin < began and (thread != own_thread or _is_result_of_task(error))
+        is_assertion = isinstance(error, _ASSERTIONS)
+        return {
+            "is_assertion": is_assertion,
+            "began_ns": origin if is_deferred else began,
+            "raised_ns": times[-1].raised_ns,
+            "sources_ns": self._source_times(places) if is_assertion else [],
+        }
 
     def _end(self, has_passed: bool, error: BaseException | None) -> None:
         if self._body_lock is not None:

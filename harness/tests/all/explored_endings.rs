@@ -167,6 +167,8 @@ fn an_assertion_about_the_result_passes_with_losses_listed_as_not_tested() {
         "def test(stock):\n    assert (\n        stock.try_reserve(new_item())\n        is True)",
         "def test(stock):\n    is_done = stock.try_reserve(\n        new_item())
     results = [is_done]\n    if not all(results):\n        pytest.fail('refused')",
+        "def test(stock):\n    results = []\n    results.append(stock.try_reserve(new_item()))
+    assert all(results)",
         "def check(result): assert result
 def test(stock):\n    is_done = stock.try_reserve(new_item())\n    check(is_done)",
         "def reserve(stock):\n    is_done = stock.try_reserve(new_item())\n    assert is_done
@@ -192,7 +194,12 @@ def test(stock):
     async def test(self):
         await asyncio.wait([task := asyncio.create_task(reserve_async(new_item()))])
         await task";
-    for test in [in_thread, in_task] {
+    let in_map = "from concurrent.futures import ThreadPoolExecutor
+def test(stock):
+    results = ThreadPoolExecutor().map(stock.reserve, [new_item()])
+    __import__('time').sleep(1)
+    list(results)";
+    for test in [in_thread, in_task, in_map] {
         project.explore("none", LOST_WRITE, test, (0, &["got an error (Connection"]));
     }
     let later_check = "from concurrent.futures import ThreadPoolExecutor, wait
@@ -206,9 +213,61 @@ def test(stock):
     let checks_in_thread = ["stock.find(item)", "assert not stock.has_lost_connection"].map(|it| {
         in_thread.replace("; stock.reserve(item)", &format!("; stock.reserve(item)\n    {it}"))
     });
-    for test in [later_check, stored_error, &checks_in_thread[0], &checks_in_thread[1]] {
+    let in_older_thread = "from concurrent.futures import ThreadPoolExecutor
+(POOL := ThreadPoolExecutor(1)).submit(int).result()
+def check(stock, item): stock.find(item)
+def test(stock):
+    stock.reserve(item := new_item())
+    POOL.submit(check, stock, item).result()";
+    let in_group = "async def job(stock):
+    stock.reserve(item := new_item())
+    assert stock.has(item)
+async def main(stock):
+    async with asyncio.TaskGroup() as group: group.create_task(job(stock))
+def test(stock): asyncio.run(main(stock))";
+    let [first, second] = &checks_in_thread;
+    for test in [later_check, stored_error, first, second, in_older_thread, in_group] {
         project.explore("swallow", LOST_WRITE, test, (2, &["an effect is missing"]));
     }
+}
+
+#[test]
+fn an_error_that_may_come_from_a_waiting_check_is_listed_as_not_tested() {
+    let Some(project) = Project::new() else { return };
+    let in_thread = "import queue, threading
+def write(stock, done):
+    __import__('time').sleep(0.2); stock.reserve(new_item())
+    stock.has_lost_connection or done.put(1)
+def test(stock):
+    threading.Thread(target=write, args=(stock, done := queue.Queue())).start()
+    done.get(timeout=3)";
+    let in_task = "async def write(stock, done):
+    stock.reserve(new_item()); stock.has_lost_connection or done.set()
+async def main(stock):
+    task = asyncio.create_task(write(stock, done := asyncio.Event()))
+    await asyncio.wait_for(done.wait(), 3)
+def test(stock): asyncio.run(main(stock))";
+    let in_one_statement = "def test(stock): stock.reserve(item := new_item()) or stock.find(item)";
+    for test in [in_thread, in_task, in_one_statement] {
+        project.explore("swallow", LOST_WRITE, test, (0, &["NOT TESTED: lost writes after"]));
+    }
+    let one_task = "def test(): asyncio.run(reserve_async(new_item()))";
+    let text = project.explore("none", LOST_WRITE, one_task, (0, &["got an error"]));
+    assert!(!text.contains("NOT TESTED"), "{text}");
+}
+
+#[test]
+fn a_reset_that_comes_after_the_timeout_of_its_caller_is_listed_as_not_tested() {
+    let Some(project) = Project::new() else { return };
+    let test = "import select, socket
+def test():
+    with socket.create_connection(('db', 6379)) as connection:
+        connection.sendall(encode('RPUSH', 'reserved', new_item()))
+        select.select([connection], [], [], 0.05)";
+    let (flags, limit) = ("--faults lost-replies", "because the caller gave up first");
+    project.explore("none", flags, test, (0, &[limit]));
+    let patient = test.replace("0.05", "5");
+    assert!(!project.explore("none", flags, &patient, (0, &[])).contains(limit));
 }
 
 #[test]
@@ -227,13 +286,24 @@ def test():
     let (flags, limit) = ("--faults lost-replies", "the loss of all replies to a pipeline");
     let pipeline = format!("{test} and replies.readline()");
     project.explore("none", flags, &pipeline, (0, &[limit]));
+    // The end of this one leaves only after the first reply.
+    let large = pipeline.replace("time.sleep(0.005)", "pass").replace(
+        "(encode('RPUSH', 'reserved', new_item()))",
+        "(encode('RPUSH', 'reserved', new_item() * 1000))",
+    );
+    project.explore("none", flags, &large, (0, &[limit]));
     let in_turns = test.replace("time.sleep(0.005)", "replies.readline()");
     assert!(!project.explore("none", flags, &in_turns, (0, &[])).contains(limit));
     let impatient = "import timeit
 def test(stock):
     assert min(timeit.repeat(lambda: call('PING'), number=1, repeat=20)) < 0.05
     stock.reserve(new_item())";
-    project.explore("none", flags, impatient, (0, &["in the run with delayed requests"]));
+    project.explore("none", flags, impatient, (0, &["has to pass with a delay of 50 ms"]));
+    let busy = "def test(stock):
+    for _ in range(1200): call('GET', 'cart')
+    stock.reserve(new_item())";
+    let flags = format!("{flags} --calls RPUSH");
+    project.explore("none", &flags, busy, (0, &["at most 1200 requests"]));
 }
 
 #[test]

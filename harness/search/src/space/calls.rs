@@ -21,9 +21,13 @@ pub(crate) fn describe(call: &Call) -> String {
     format!("{} from {} to {server}", call.name, call.caller)
 }
 
+pub(crate) fn is_http(call: &Call) -> bool {
+    call.name.contains(" /")
+}
+
 /// The effects that its protocol supports.
 pub(crate) fn effects_on(call: &Call) -> impl Iterator<Item = ConnectionEffect> {
-    EFFECTS.into_iter().filter(|it| call.name.contains(" /") || !it.is_error_response())
+    EFFECTS.into_iter().filter(|it| is_http(call) || !it.is_error_response())
 }
 
 /// Nothing if the system file spares one of its ends.

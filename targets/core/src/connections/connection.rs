@@ -46,9 +46,11 @@ pub(super) struct Exchange {
     pub(super) reply: Option<Outcome>,
     /// False for the reply to a request that was reported before.
     pub(super) is_new: bool,
-    /// Whether it was sent in a later segment than a request whose reply it has not waited for.
-    /// Timing then decides which replies share a segment.
+    /// Whether it ended in a later segment than a request whose reply it has not waited for. Timing
+    /// then decides which replies share a segment.
     pub(super) is_pipelined: bool,
+    /// The number of the caller's segment that has completed the request.
+    segment_number: u64,
     /// Whether the server has reported that no transaction is open after it.
     leaves_no_transaction: bool,
     /// The size classes of the request before it and of its own, which TLS does not hide.
@@ -90,6 +92,12 @@ pub(super) struct Connection {
     pub(super) decision: Decision,
     /// Until then, a reset is put off: requests are delivered, and replies are lost.
     pub(super) reset_due_ns: Option<u64>,
+    pub(super) has_missed_reset: bool,
+    /// How many segments with new data the caller has sent.
+    caller_segments: u64,
+    /// Whether the caller sent more before the latest reply. The end of a pipeline that exceeds the
+    /// congestion window leaves only after its first replies.
+    is_in_pipeline: bool,
 }
 
 impl Connection {
@@ -101,11 +109,17 @@ impl Connection {
         now_ns: u64,
     ) -> Vec<Exchange> {
         let data @ [_, ..] = self.unseen_part(segment, is_from_server) else { return Vec::new() };
+        self.caller_segments += u64::from(!is_from_server);
         let mut events = self.conversation.read(data, is_from_server);
         events.extend(
             std::mem::take(&mut self.begins_with_reply).then(|| Event::Push(Request::default())),
         );
         events.into_iter().filter_map(|event| self.pair(event, now_ns)).collect()
+    }
+
+    pub(super) fn note_close_by_caller(&mut self) {
+        self.is_closed_by_caller = true;
+        self.has_missed_reset |= self.reset_due_ns.is_some();
     }
 
     fn pair(&mut self, event: Event, request_ns: u64) -> Option<Exchange> {
@@ -117,7 +131,8 @@ impl Connection {
                 request_ns,
                 reply,
                 is_new: true,
-                is_pipelined: false,
+                is_pipelined: self.is_in_pipeline,
+                segment_number: self.caller_segments,
                 leaves_no_transaction: false,
                 sizes,
             }
@@ -140,8 +155,9 @@ impl Connection {
                 let position = self.unanswered.iter().rposition(|it| it.0 == number)?;
                 let answered = self.unanswered.remove(position)?.1;
                 for (_, later) in self.unanswered.range_mut(..position) {
-                    later.is_pipelined |= later.request_ns > answered.request_ns;
+                    later.is_pipelined |= later.segment_number > answered.segment_number;
                 }
+                self.is_in_pipeline = self.caller_segments > answered.segment_number;
                 Exchange { reply: Some(outcome), is_new: false, ..answered }
             }
         })

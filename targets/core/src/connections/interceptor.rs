@@ -87,6 +87,7 @@ impl Interceptor {
             first_caller: self.faults.get(&id).and_then(|it| it.first_caller),
             first_hit_ns: self.faults.get(&id).and_then(|it| Some(it.hits.first()?.0)),
             is_holding: self.connections.values().any(waits),
+            has_missed_reset: self.connections.values().any(|it| it.has_missed_reset),
         }
     }
 
@@ -112,7 +113,7 @@ impl Interceptor {
         if segment.resets || segment.finishes && segment.payload.is_empty() {
             self.connections
                 .entry((segment.from, segment.to))
-                .and_modify(|it| it.is_closed_by_caller = true);
+                .and_modify(Connection::note_close_by_caller);
         }
         if segment.resets {
             self.connections

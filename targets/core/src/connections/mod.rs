@@ -148,6 +148,8 @@ pub struct InterceptionState {
     pub first_hit_ns: Option<u64>,
     /// Whether it holds a reply that its caller still waits for, or has yet to reset that caller.
     pub is_holding: bool,
+    /// Whether a caller has closed its connection while its reset was put off.
+    pub has_missed_reset: bool,
 }
 
 /// The calls of one name from one endpoint to another.

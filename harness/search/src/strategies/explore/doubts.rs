@@ -41,7 +41,8 @@ impl Exploration {
         let is_passed = attempt.state == State::Passed;
         let expected = observed.case.checked_effects().map_or(&[][..], |it| &it.expect);
         let NewEffects { count, order, .. } = &effects;
-        let is_error_presumed = matches!(test.end, TestEnd::Assertion | TestEnd::Failed)
+        let is_error_presumed = test.end.is_failure()
+            && !test.is_error_certain
             && !test.went_on
             && *count < self.baseline.effects
             && !Guarantee::AtMostOnce.is_sole_count(expected);

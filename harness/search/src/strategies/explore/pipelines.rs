@@ -6,7 +6,7 @@
 
 use super::{Exploration, State};
 use crate::analysis::observation::Observation;
-use crate::space::calls::{delay_of_requests, describe};
+use crate::space::calls::{delay_of_requests, describe, is_http};
 use checkers_core::service::calls::Calls;
 use checkers_core::service::exploration::TestEnd;
 use nemesis::scenario::Roster;
@@ -14,18 +14,17 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 
 /// Longer than the pause between two requests of a pipeline on a busy machine.
-const DELAY_MS_MAX: u64 = 50;
-/// A test with many requests gets a shorter delay, so that the delays add up to about this time.
-const TOTAL_DELAY_MS: u64 = 10_000;
-const INCOMPLETE_SEARCH: &str = "the loss of all replies to a pipeline, because the test did not \
-    pass in the run with delayed requests, which shows whether it has any";
+const DELAY_MS: u32 = 50;
+/// With more requests, the delays would add up to more than a minute.
+const REQUESTS_MAX: u64 = 1200;
+const LOSS_OF_ALL_REPLIES: &str = "the loss of all replies to a pipeline";
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub(super) struct Pipelines {
     /// The scenario of the delayed run, if one is needed.
     scenario: Option<String>,
-    has_begun: bool,
+    pub(super) has_begun: bool,
     /// Otherwise it may have ended before some of its pipelines.
     has_test_passed: bool,
     /// The calls that may write, and whose requests were sent before an earlier reply.
@@ -50,22 +49,30 @@ impl Pipelines {
 }
 
 impl Exploration {
-    /// Delays the links on which a step loses the reply to a write.
+    /// Delays the links on which a step loses the reply to a write. HTTP has no pipelines in
+    /// practice, since its clients repeat each request by itself.
     pub(super) fn plan_delayed_run(&mut self, baselines: &[Calls; 2], roster: &Roster) {
         let losses = self.attempts.iter().filter(|it| it.loses_reply);
         let losses = BTreeSet::from_iter(losses.map(|it| &it.call));
         let calls = baselines.iter().flat_map(|it| &it.calls);
-        let writes = calls.filter(|it| !it.is_read && losses.contains(&describe(it)));
-        let requests: u64 = baselines[0].calls.iter().map(|it| it.count).sum();
-        let delay_ms = (TOTAL_DELAY_MS / requests.max(1)).clamp(1, DELAY_MS_MAX) as u32;
-        let steps = writes.filter_map(|call| delay_of_requests(call, delay_ms, roster));
+        let writes = calls.filter(|it| !it.is_read && !is_http(it));
+        let writes = writes.filter(|it| losses.contains(&describe(it)));
+        let steps = writes.filter_map(|call| delay_of_requests(call, DELAY_MS, roster));
         let steps = BTreeSet::from_iter(steps.map(|it| it.print(roster)));
-        self.pipelines.scenario = steps.into_iter().reduce(|all, step| format!("{all}; {step}"));
+        let requests: u64 = baselines[0].calls.iter().map(|it| it.count).sum();
+        if requests <= REQUESTS_MAX {
+            self.pipelines.scenario = steps.into_iter().reduce(|all, it| format!("{all}; {it}"));
+        } else if !steps.is_empty() {
+            self.untested.push(format!(
+                "{LOSS_OF_ALL_REPLIES}, because pipelines are only looked for in a test with at \
+                 most {REQUESTS_MAX} requests"
+            ));
+        }
     }
 
     pub(super) fn end_delayed_run(&mut self, observed: &Observation) {
         let calls = self.name_calls(&observed.calls.clone().unwrap_or_default()).calls;
-        let pipelined = calls.iter().filter(|it| it.is_pipelined && !it.is_read);
+        let pipelined = calls.iter().filter(|it| it.is_pipelined && !it.is_read && !is_http(it));
         self.pipelines.calls = pipelined.map(describe).collect();
         self.pipelines.has_test_passed =
             observed.attempt.as_ref().is_some_and(|it| it.test.end == TestEnd::Passed);
@@ -77,11 +84,17 @@ impl Exploration {
         let passed = BTreeSet::from_iter(passed.map(|it| it.call.clone()));
         let of_calls = passed.intersection(&self.pipelines.calls).map(|call| {
             format!(
-                "the loss of all replies to a pipeline with {call}, because its step may have lost \
-                 only the later ones"
+                "{LOSS_OF_ALL_REPLIES} with {call}, because its step may have lost only the later \
+                 ones"
             )
         });
-        let is_search_incomplete = self.pipelines.has_begun && !self.pipelines.has_test_passed;
-        of_calls.chain(is_search_incomplete.then(|| INCOMPLETE_SEARCH.to_owned())).collect()
+        let Pipelines { has_begun, has_test_passed, .. } = self.pipelines;
+        let of_run = (has_begun && !has_test_passed && !passed.is_empty()).then(|| {
+            format!(
+                "{LOSS_OF_ALL_REPLIES}, because the test has to pass with a delay of {DELAY_MS} ms \
+                 for each request to show its pipelines; give it longer timeouts"
+            )
+        });
+        of_calls.chain(of_run).collect()
     }
 }

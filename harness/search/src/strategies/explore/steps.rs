@@ -1,6 +1,6 @@
 //! The steps of an exploration: each fault for each distinct call of the baseline. Pure.
 
-use crate::space::calls::{describe, effects_on, step_at};
+use crate::space::calls::{describe, effects_on, is_http, step_at};
 use checkers_core::service::calls::{CLIENTS, Call, Calls};
 use nemesis::registry::{self, FaultSelection};
 use nemesis::scenario::Roster;
@@ -62,7 +62,7 @@ pub(super) fn of_call(call: &Call, roster: &Roster, faults: &FaultSelection) -> 
 /// The calls that are taken to share a timeout. It is a setting of a database's client, but often
 /// one of each HTTP request.
 pub(super) fn timeout_scope(call: &Call) -> String {
-    match effects_on(call).any(ConnectionEffect::is_error_response) {
+    match is_http(call) {
         true => describe(call),
         false => format!("the calls from {} to {}", call.caller, call.server),
     }

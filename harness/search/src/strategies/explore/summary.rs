@@ -115,9 +115,17 @@ impl Exploration {
         });
         let of_losses = self.steps_with_presumed_error.first().map(|first| {
             format!(
-                "lost writes after {}, such as `{first}`: effects are missing, but the test failed \
-                 before its next call, so the application has presumably returned an error",
+                "lost writes after {}, such as `{first}`: effects are missing, and the failure of \
+                 the test is presumed to be an error that the application has returned",
                 count(self.steps_with_presumed_error.len() as u64, "step")
+            )
+        });
+        let mut passed = self.attempts.iter().filter(|it| it.state == State::Passed);
+        let of_resets = passed.find(|it| it.outcome.has_missed_reset).map(|first| {
+            format!(
+                "the reset of the connection in steps such as `{}`, because the caller gave up \
+                 first; the reset takes about 200 ms, so give the caller a longer timeout",
+                first.step
             )
         });
         let of_pipelines = self.untested_pipelines();
@@ -130,7 +138,8 @@ impl Exploration {
                 HOLD.as_secs()
             )
         });
-        let of_steps = of_fixtures.into_iter().chain(of_losses).chain(of_pipelines).chain(of_holds);
+        let of_steps = [of_fixtures, of_losses, of_resets].into_iter().flatten();
+        let of_steps = of_steps.chain(of_pipelines).chain(of_holds);
         self.untested.iter().cloned().chain(of_steps).collect()
     }
 
@@ -160,7 +169,8 @@ impl Exploration {
 
     /// The lines for the user between the baselines and the first attempt.
     pub(crate) fn forecast(&self, baseline_length: Duration) -> Vec<String> {
-        if self.attempts.is_empty() || self.attempts.iter().any(|it| it.tries > 0) {
+        let has_begun = self.pipelines.has_begun || self.attempts.iter().any(|it| it.tries > 0);
+        if self.attempts.is_empty() || has_begun {
             return Vec::new();
         }
         let steps = self.attempts.len() as u64;

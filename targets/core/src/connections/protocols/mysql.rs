@@ -93,7 +93,7 @@ fn status_of(payload: &[u8]) -> Option<u8> {
 impl MySql {
     fn boxed(awaits_login: bool) -> Box<dyn Framer> {
         let mut framer = Self { awaits_login, ..Self::default() };
-        framer.session.has_escapes = true;
+        (framer.session.has_escapes, framer.session.can_procedures_commit) = (true, true);
         Box::new(framer)
     }
 

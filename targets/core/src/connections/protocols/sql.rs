@@ -133,6 +133,9 @@ impl Statement {
 pub(super) struct Session {
     /// Whether a backslash escapes a quote in every string.
     pub(super) has_escapes: bool,
+    /// Whether a procedure may commit the caller's transaction. If it then opens another one, the
+    /// server's status does not show that.
+    pub(super) can_procedures_commit: bool,
     prepared: BTreeMap<Vec<u8>, (Vec<u8>, Option<Statement>)>,
     is_in_transaction: bool,
     /// The first write of the transaction, or else its first statement.
@@ -228,7 +231,12 @@ impl Session {
                 self.previous = fingerprint;
                 let is_first = !std::mem::replace(&mut self.has_opening, true);
                 name += if is_first { " (first in a transaction)" } else { " (in a transaction)" };
-                if is_first { (4, Class::Opening) } else { (3, Class::InTransaction) }
+                let may_run_procedure = verb == "CALL" || verb == EXECUTE;
+                match is_first {
+                    _ if may_run_procedure && self.can_procedures_commit => (5, Class::Call),
+                    true => (4, Class::Opening),
+                    false => (3, Class::InTransaction),
+                }
             }
         };
         if ["BEGIN", "COMMIT", "ROLLBACK"].contains(&&*verb) || is_first_phase {

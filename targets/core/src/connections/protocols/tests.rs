@@ -169,11 +169,11 @@ fn mysql() -> Sample {
         [b"\x03LOAD DATA LOCAL INFILE 'a' INTO TABLE logs", b"\xfba|\0\x01\0\x01\0"],
         [b"\x1c\x07\0\0\0", b"\0\0\0\0\0|\xfe\0\0\x81\0"],
         [b"\x03CALL peek()", b"\x01|\x03def|\x01a|\xfe\0\0\x09\0\0\0|\0\0\0\x01\0"],
-        [b"\x03CALL pay()", b"\x01|\x03def|\xfe\0\0\x09\0|\0|\xfe\0\0\x09\0|\0\0\0\0\0"],
+        [b"\x03CHECK a; DROP a", b"\x01|\x03def|\xfe\0\0\x09\0|\0|\xfe\0\0\x09\0|\0\0\0\0\0"],
         [b"\x03OPTIMIZE TABLE logs", b"\xff\xff\xff\x01|\x01|\x03def|\x01a|\xfe\0\0\0\0\0\0"],
     ];
     exchanges.extend(commands.map(|[command, reply]| [packets(0, command), packets(1, reply)]));
-    let steps = "CALL pay (in a transaction) 1/1, CALL peek (in a transaction) 0/0, \
+    let steps = "CALL peek (in a transaction) 1/1, CHECK (in a transaction) 1/1, \
         COMMIT of UPDATE jobs 1/1, DELETE logs (first in a transaction) 1/0, \
         DROP (in a transaction) 1/1, INSERT logs 1/1, LOAD (first in a transaction) 1/0, \
         OPTIMIZE (first in a transaction) 1/1, PREPARE 0/0, SELECT jobs 1/2, \
