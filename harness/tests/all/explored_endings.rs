@@ -129,6 +129,10 @@ def test():
         project.write("tribunal.toml", &format!("{SYSTEM}\n{role}"));
         project.explore(bug, LOST_WRITE, test, (code, &[phrase]));
     }
+    // An exception may as well be that of a check which has waited for the service.
+    let (helpers, _) = test.split_once("def test").unwrap();
+    let raising = format!("{helpers}def test(): {{200: 'done'}}[status('POST', '/' + new_item())]");
+    project.explore("none", LOST_WRITE, &raising, (0, &["NOT TESTED: lost writes after"]));
 }
 
 #[test]
