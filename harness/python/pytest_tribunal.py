@@ -280,6 +280,7 @@ class _ExploredTest:
 
     def __init__(self, control: str) -> None:
         # The test may patch all of these.
+        self._read_clock_ns = time.clock_gettime_ns
         self._now_ns = functools.partial(time.clock_gettime_ns, time.CLOCK_MONOTONIC)
         self._start = functools.partial(subprocess.Popen, env=dict(os.environ))
         self._program = str(Path(control).with_name("tribunal"))
@@ -297,6 +298,7 @@ class _ExploredTest:
         # The ids of the outermost frames of the asynchronous tasks that have run during the body.
         self._tasks: set[int] = set()
         self._has_started_thread = False
+        self._thread_times_ns: dict[int, int] = {}
         self._statement_began_ns = 0
         self._code: object = None
         self._last_line: int | None = None
@@ -423,10 +425,21 @@ class _ExploredTest:
             _thread.start_new_thread(self._watch, arguments)
         self._lines_reached_ns, self._line_times, self._current_lines = {}, {}, {}
         self._origins, self._tasks, self._has_started_thread = {}, set(), False
-        self._earlier_tracer = sys.gettrace()
+        self._thread_times_ns, self._earlier_tracer = self._read_thread_times(), sys.gettrace()
         self._earlier_thread_tracer = getattr(threading, "_trace_hook", None)
         threading.settrace(self._trace_new_thread)
         sys.settrace(self._trace)
+
+    def _read_thread_times(self) -> dict[int, int]:
+        """Returns the CPU time of each other thread. Those of pytest's plugins stay idle."""
+        times = {}
+        for thread in threading.enumerate():
+            native_id = getattr(thread, "native_id", None)  # Python 3.7 lacks it.
+            if native_id and thread is not threading.current_thread():
+                # This is Linux's clock id. pthread_getcpuclockid can crash if the thread has ended.
+                with contextlib.suppress(OSError):
+                    times[native_id] = self._read_clock_ns(~native_id << 3 | 6)
+        return times
 
     def _watch(self, body_lock: Any, seconds: float, test_thread: int) -> None:
         if not body_lock.acquire(timeout=min(seconds, _thread.TIMEOUT_MAX)):
@@ -500,7 +513,7 @@ class _ExploredTest:
         line = next((it.lineno for it in reversed(frames) if it.filename == self._path), None)
         message = _describe_error(error).splitlines()[0]
         exceptions = filter(None, map(self._describe_exception, _related_exceptions(error)))
-        has_threads = self._has_started_thread or threading.active_count() > 1
+        has_threads = self._has_started_thread or self._read_thread_times() != self._thread_times_ns
         return {
             "is_assertion": isinstance(error, _ASSERTIONS),
             "message": message.replace("AssertionError: ", "", 1),

@@ -252,10 +252,15 @@ async def main(stock):
     await asyncio.wait_for(done.wait(), 3)
 def test(stock): asyncio.run(main(stock))";
     let in_one_statement = "def test(stock): stock.reserve(item := new_item()) or stock.find(item)";
-    for test in [in_thread, in_task, in_one_statement] {
+    let in_older_thread = in_thread.replace(
+        "threading.Thread(target=write, args=(stock, done := queue.Queue())).start()",
+        "POOL.submit(write, stock, done := queue.Queue())",
+    ) + "\n(POOL := __import__('concurrent.futures').futures.ThreadPoolExecutor(1)).submit(int)";
+    for test in [in_thread, &in_older_thread, in_task, in_one_statement] {
         project.explore("swallow", LOST_WRITE, test, (0, &["NOT TESTED: lost writes after"]));
     }
-    let one_task = "def test(): asyncio.run(reserve_async(new_item()))";
+    let one_task = "class Test(unittest.IsolatedAsyncioTestCase):
+    async def test(self): await reserve_async(new_item())";
     let text = project.explore("none", LOST_WRITE, one_task, (0, &["got an error"]));
     assert!(!text.contains("NOT TESTED"), "{text}");
 }

@@ -152,11 +152,14 @@ fn each_protocol_has_its_names_and_its_steps() {
 #[test]
 fn segmentation_pipelining_and_concurrency_never_change_the_steps() {
     let (samples, stream) = (samples(), &mut Seed(1).stream("traffic"));
-    let (expected, _) =
-        observe(&Vec::from_iter(samples.iter().map(Sample::in_turns)), None, stream);
+    let without_pipelines = |calls: Vec<Call>| {
+        Vec::from_iter(calls.into_iter().map(|it| Call { is_pipelined: false, ..it }))
+    };
+    let in_turns = Vec::from_iter(samples.iter().map(Sample::in_turns));
+    let expected = without_pipelines(observe(&in_turns, None, stream).0);
     for _ in 0..300 {
         let dialogues = Vec::from_iter(samples.iter().map(|it| it.rearranged(stream)));
-        assert_eq!(observe(&dialogues, None, stream).0, expected);
+        assert_eq!(without_pipelines(observe(&dialogues, None, stream).0), expected);
         let call = stream.pick(&expected).unwrap();
         for (effect, variants) in [
             (ConnectionEffect::DropRequest, &call.requests),
