@@ -512,7 +512,7 @@ class _ExploredTest:
         frames = traceback.extract_tb(error.__traceback__)
         line = next((it.lineno for it in reversed(frames) if it.filename == self._path), None)
         message = _describe_error(error).splitlines()[0]
-        exceptions = filter(None, map(self._describe_exception, _related_exceptions(error)))
+        exceptions = filter(None, map(self._describe_exception, _related_exceptions(error)[::-1]))
         has_threads = self._has_started_thread or self._read_thread_times() != self._thread_times_ns
         return {
             "is_assertion": isinstance(error, _ASSERTIONS),
