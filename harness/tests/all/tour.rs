@@ -94,7 +94,7 @@ fn the_tour_shows_what_its_commands_print() {
     let updates = std::env::var_os("UPDATE_GOLDENFILES").is_some();
     let mut sections = page.split("\n## ");
     let mut made = sections.next().unwrap_or_default().to_owned();
-    for target in TARGETS.iter() {
+    for target in TARGETS {
         let section = sections.next().unwrap_or_default();
         assert_eq!(section.lines().next(), Some(target.name), "each system needs a section");
         let (prose, shown) = section.split_once(MARKER).unwrap_or((section, ""));
