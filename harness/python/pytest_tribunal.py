@@ -207,6 +207,14 @@ def _is_result_of_task(error: BaseException) -> bool:
     return any(getattr(it, "_exception", None) is error for it in tasks)
 
 
+def _has_child_process() -> bool:
+    try:
+        os.waitid(os.P_ALL, 0, os.WEXITED | os.WNOHANG | os.WNOWAIT)
+    except ChildProcessError:
+        return False
+    return True
+
+
 def _related_exceptions(error: BaseException) -> list[BaseException]:
     """Returns an exception, its contexts, and the members of groups, such as a TaskGroup's."""
     found = [error]
@@ -298,7 +306,7 @@ class _ExploredTest:
         # The ids of the outermost frames of the asynchronous tasks that have run during the body.
         self._tasks: set[int] = set()
         self._has_started_thread = False
-        self._thread_times_ns: dict[int, int] = {}
+        self._other_times_ns: dict[int, int] = {}
         self._statement_began_ns = 0
         self._code: object = None
         self._last_line: int | None = None
@@ -425,14 +433,24 @@ class _ExploredTest:
             _thread.start_new_thread(self._watch, arguments)
         self._lines_reached_ns, self._line_times, self._current_lines = {}, {}, {}
         self._origins, self._tasks, self._has_started_thread = {}, set(), False
-        self._thread_times_ns, self._earlier_tracer = self._read_thread_times(), sys.gettrace()
+        self._other_times_ns, self._earlier_tracer = self._read_other_times(), sys.gettrace()
         self._earlier_thread_tracer = getattr(threading, "_trace_hook", None)
         threading.settrace(self._trace_new_thread)
         sys.settrace(self._trace)
 
-    def _read_thread_times(self) -> dict[int, int]:
-        """Returns the CPU time of each other thread. Those of pytest's plugins stay idle."""
-        times = {}
+    def _is_concurrent(self) -> bool:
+        """Returns whether another thread, task or process may have made calls for the body."""
+        has_other_run = self._has_started_thread or self._read_other_times() != self._other_times_ns
+        # A greenlet, as of gevent, is a task whose switches the tracer does not see.
+        has_greenlets = "greenlet" in sys.modules
+        return has_other_run or len(self._tasks) > 1 or has_greenlets or _has_child_process()
+
+    def _read_other_times(self) -> dict[int, int]:
+        """Returns the CPU times of the ended children, under 0, and of each other thread."""
+        import resource  # Windows lacks it.
+
+        children = resource.getrusage(resource.RUSAGE_CHILDREN)
+        times = {0: int((children.ru_utime + children.ru_stime) * 1e9)}
         for thread in threading.enumerate():
             native_id = getattr(thread, "native_id", None)  # Python 3.7 lacks it.
             if native_id and thread is not threading.current_thread():
@@ -513,7 +531,6 @@ class _ExploredTest:
         line = next((it.lineno for it in reversed(frames) if it.filename == self._path), None)
         message = _describe_error(error).splitlines()[0]
         exceptions = filter(None, map(self._describe_exception, _related_exceptions(error)[::-1]))
-        has_threads = self._has_started_thread or self._read_thread_times() != self._thread_times_ns
         return {
             "is_assertion": isinstance(error, _ASSERTIONS),
             "message": message.replace("AssertionError: ", "", 1),
@@ -521,7 +538,7 @@ class _ExploredTest:
             "last_line": max(self._lines_reached_ns, default=None),
             "lines_reached_ns": list(self._lines_reached_ns.items())[:_LINES_MAX],
             "exceptions": sorted(exceptions, key=lambda it: it["raised_ns"]),
-            "is_concurrent": has_threads or len(self._tasks) > 1,
+            "is_concurrent": self._is_concurrent(),
         }
 
     def _describe_exception(self, error: BaseException) -> dict[str, Any] | None:

@@ -256,7 +256,11 @@ def test(stock): asyncio.run(main(stock))";
         "threading.Thread(target=write, args=(stock, done := queue.Queue())).start()",
         "POOL.submit(write, stock, done := queue.Queue())",
     ) + "\n(POOL := __import__('concurrent.futures').futures.ThreadPoolExecutor(1)).submit(int)";
-    for test in [in_thread, &in_older_thread, in_task, in_one_statement] {
+    let in_process = in_thread
+        .replace("queue, threading", "multiprocessing")
+        .replace("threading.Thread", "multiprocessing.Process")
+        .replace("queue.Queue", "multiprocessing.Queue");
+    for test in [in_thread, &in_older_thread, &in_process, in_task, in_one_statement] {
         project.explore("swallow", LOST_WRITE, test, (0, &["NOT TESTED: lost writes after"]));
     }
     let one_task = "class Test(unittest.IsolatedAsyncioTestCase):
