@@ -45,7 +45,6 @@ _EXCEPTIONS_MAX = 20
 _LINES_MAX = 1000
 _SOURCES_MAX = 100
 _ASSERTIONS = (AssertionError, pytest.fail.Exception)
-_CAN_AWAIT = inspect.CO_COROUTINE | inspect.CO_GENERATOR | inspect.CO_ASYNC_GENERATOR
 
 
 class TribunalError(Exception):
@@ -207,14 +206,6 @@ def _is_result_of_task(error: BaseException) -> bool:
     return any(getattr(it, "_exception", None) is error for it in tasks)
 
 
-def _has_child_process() -> bool:
-    try:
-        os.waitid(os.P_ALL, 0, os.WEXITED | os.WNOHANG | os.WNOWAIT)
-    except ChildProcessError:
-        return False
-    return True
-
-
 def _related_exceptions(error: BaseException) -> list[BaseException]:
     """Returns an exception, its contexts, and the members of groups, such as a TaskGroup's."""
     found = [error]
@@ -288,7 +279,6 @@ class _ExploredTest:
 
     def __init__(self, control: str) -> None:
         # The test may patch all of these.
-        self._read_clock_ns = time.clock_gettime_ns
         self._now_ns = functools.partial(time.clock_gettime_ns, time.CLOCK_MONOTONIC)
         self._start = functools.partial(subprocess.Popen, env=dict(os.environ))
         self._program = str(Path(control).with_name("tribunal"))
@@ -303,10 +293,6 @@ class _ExploredTest:
         # By the ids of an exception and of its first frame: when the latest statement began before
         # it was raised, and in which thread it was raised.
         self._origins: dict[tuple[int, int], tuple[int, int]] = {}
-        # The ids of the outermost frames of the asynchronous tasks that have run during the body.
-        self._tasks: set[int] = set()
-        self._has_started_thread = False
-        self._other_times_ns: dict[int, int] = {}
         self._statement_began_ns = 0
         self._code: object = None
         self._last_line: int | None = None
@@ -432,42 +418,15 @@ class _ExploredTest:
             arguments = (self._body_lock, order["watch"]["milliseconds"] / 1000, _thread.get_ident())
             _thread.start_new_thread(self._watch, arguments)
         self._lines_reached_ns, self._line_times, self._current_lines = {}, {}, {}
-        self._origins, self._tasks, self._has_started_thread = {}, set(), False
-        self._other_times_ns, self._earlier_tracer = self._read_other_times(), sys.gettrace()
+        self._origins, self._earlier_tracer = {}, sys.gettrace()
         self._earlier_thread_tracer = getattr(threading, "_trace_hook", None)
-        threading.settrace(self._trace_new_thread)
+        threading.settrace(self._trace)
         sys.settrace(self._trace)
-
-    def _is_concurrent(self) -> bool:
-        """Returns whether another thread, task or process may have made calls for the body."""
-        has_other_run = self._has_started_thread or self._read_other_times() != self._other_times_ns
-        # A greenlet, as of gevent, is a task whose switches the tracer does not see.
-        has_greenlets = "greenlet" in sys.modules
-        return has_other_run or len(self._tasks) > 1 or has_greenlets or _has_child_process()
-
-    def _read_other_times(self) -> dict[int, int]:
-        """Returns the CPU times of the ended children, under 0, and of each other thread."""
-        import resource  # Windows lacks it.
-
-        children = resource.getrusage(resource.RUSAGE_CHILDREN)
-        times = {0: int((children.ru_utime + children.ru_stime) * 1e9)}
-        for thread in threading.enumerate():
-            native_id = getattr(thread, "native_id", None)  # Python 3.7 lacks it.
-            if native_id and thread is not threading.current_thread():
-                # This is Linux's clock id. pthread_getcpuclockid can crash if the thread has ended.
-                with contextlib.suppress(OSError):
-                    times[native_id] = self._read_clock_ns(~native_id << 3 | 6)
-        return times
 
     def _watch(self, body_lock: Any, seconds: float, test_thread: int) -> None:
         if not body_lock.acquire(timeout=min(seconds, _thread.TIMEOUT_MAX)):
             command = self._command("hangs", {"stack": _describe_stacks(test_thread, self._path)})
             self._start(command, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL).wait()
-
-    def _trace_new_thread(self, frame: FrameType, event: str, argument: Any) -> Any:
-        self._has_started_thread = True
-        sys.settrace(self._trace)
-        return self._trace(frame, event, argument)
 
     def _trace_origins(self, frame: FrameType, event: str, argument: Any) -> Any:
         """Notes when each exception arises, since a future may hand it to the test much later."""
@@ -480,9 +439,6 @@ class _ExploredTest:
 
     def _trace(self, frame: FrameType, event: str, argument: Any) -> Any:
         """Notes when each statement begins and raises, which shows whether it got past a fault."""
-        if event == "call" and frame.f_code.co_flags & inspect.CO_COROUTINE:
-            is_awaited = frame.f_back is not None and frame.f_back.f_code.co_flags & _CAN_AWAIT
-            self._tasks.update([] if is_awaited else [id(frame)])
         if frame.f_code.co_filename != self._path:
             return self._trace_origins(frame, event, argument)
         if event == "exception":
@@ -538,7 +494,6 @@ class _ExploredTest:
             "last_line": max(self._lines_reached_ns, default=None),
             "lines_reached_ns": list(self._lines_reached_ns.items())[:_LINES_MAX],
             "exceptions": sorted(exceptions, key=lambda it: it["raised_ns"]),
-            "is_concurrent": self._is_concurrent(),
         }
 
     def _describe_exception(self, error: BaseException) -> dict[str, Any] | None:

@@ -93,8 +93,6 @@ pub struct BodyFailure {
     pub failed_line: Option<u32>,
     /// That exception, its contexts and the members of its groups, in the order of their times.
     pub exceptions: Vec<RaisedException>,
-    /// Whether it has other threads or tasks, one of which may have made the call that was hit.
-    pub is_concurrent: bool,
     /// When it first reached each line of the test function.
     pub lines_reached_ns: Vec<(u32, u64)>,
     /// The last line of the test function that it has reached.

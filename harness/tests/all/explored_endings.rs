@@ -252,35 +252,15 @@ async def main(stock):
     await asyncio.wait_for(done.wait(), 3)
 def test(stock): asyncio.run(main(stock))";
     let in_one_statement = "def test(stock): stock.reserve(item := new_item()) or stock.find(item)";
-    let in_older_thread = in_thread.replace(
-        "threading.Thread(target=write, args=(stock, done := queue.Queue())).start()",
-        "POOL.submit(write, stock, done := queue.Queue())",
-    ) + "\n(POOL := __import__('concurrent.futures').futures.ThreadPoolExecutor(1)).submit(int)";
-    let in_process = in_thread
-        .replace("queue, threading", "multiprocessing")
-        .replace("threading.Thread", "multiprocessing.Process")
-        .replace("queue.Queue", "multiprocessing.Queue");
-    for test in [in_thread, &in_older_thread, &in_process, in_task, in_one_statement] {
+    let without_further_call =
+        "def test(stock): {False: 'saved'}[stock.reserve(new_item()) or stock.has_lost_connection]";
+    for test in [in_thread, in_task, in_one_statement, without_further_call] {
         project.explore("swallow", LOST_WRITE, test, (0, &["NOT TESTED: lost writes after"]));
     }
-    let one_task = "class Test(unittest.IsolatedAsyncioTestCase):
-    async def test(self): await reserve_async(new_item())";
-    let text = project.explore("none", LOST_WRITE, one_task, (0, &["got an error"]));
+    // After a lost reply, no effect is missing.
+    let test = "def test(stock): stock.reserve(new_item())";
+    let text = project.explore("none", "--faults lost-replies", test, (0, &["got an error"]));
     assert!(!text.contains("NOT TESTED"), "{text}");
-}
-
-#[test]
-fn a_reset_that_comes_after_the_timeout_of_its_caller_is_listed_as_not_tested() {
-    let Some(project) = Project::new() else { return };
-    let test = "import select, socket
-def test():
-    with socket.create_connection(('db', 6379)) as connection:
-        connection.sendall(encode('RPUSH', 'reserved', new_item()))
-        select.select([connection], [], [], 0.05)";
-    let (flags, limit) = ("--faults lost-replies", "because the caller gave up first");
-    project.explore("none", flags, test, (0, &[limit]));
-    let patient = test.replace("0.05", "5");
-    assert!(!project.explore("none", flags, &patient, (0, &[])).contains(limit));
 }
 
 #[test]
@@ -306,7 +286,7 @@ def test():
     );
     project.explore("none", flags, &large, (0, &[limit]));
     let in_turns = test.replace("time.sleep(0.005)", "replies.readline()");
-    assert!(!project.explore("none", flags, &in_turns, (0, &[])).contains(limit));
+    assert!(!project.explore("none", flags, &in_turns, (0, &["1 of 1 step"])).contains(limit));
     let impatient = "import timeit
 def test(stock):
     assert min(timeit.repeat(lambda: call('PING'), number=1, repeat=20)) < 0.05
@@ -332,7 +312,8 @@ def send(item):
 def test():
     try: send(item := new_item())
     except OSError: send(item)"#;
-    project.explore("none", "--faults lost-replies --calls SADD", test, (1, &["effect 2 times"]));
+    let (flags, step) = ("--faults lost-replies --calls SADD", "\"SADD\" after its pipeline");
+    project.explore("none", flags, test, (1, &["effect 2 times", step, "2 of 2 steps"]));
 }
 
 #[test]
@@ -376,8 +357,7 @@ fn recovery_is_tested_with_the_fixtures_of_the_first_run() {
     ] {
         project.explore("leak", LOST_WRITE, test, (2, &["only with new fixtures"]));
         let text = project.explore("none", LOST_WRITE, test, (0, &[]));
-        let limit = if test.contains("assert") { "NOT TESTED: the recovery" } else { "NOT TESTED" };
-        assert!(!text.contains(limit), "{text}");
+        assert!(!text.contains("NOT TESTED: the recovery"), "{text}");
     }
 }
 

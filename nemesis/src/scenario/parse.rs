@@ -609,6 +609,7 @@ mod tests {
         for text in [
             r#"drop the 2nd request from dcs to db-1 db-2 named "GET /a/*""#,
             r#"kill the caller after the 1st reply from db-1 to dcs matching "a" named "SET""#,
+            "drop the 1st reply from db-1 to dcs after its pipeline",
             "respond 503 from db-1 to dcs the 3rd time",
             r#"slow "db.(*T).get" by 60ms on the leader for 5s"#,
             r#"before 2nd call "a::b" within 9s: slow "c" by 1ms"#,
@@ -630,6 +631,7 @@ mod tests {
             ("heal now", "now", "unknown node or role"),
             ("heal fault x", "x", "number"),
             ("drop a request from db", "", "expected `to`"),
+            ("drop a reply from db after 5s", "5s", "`after its pipeline`"),
             ("kill the caller after replies from db to dcs", "replies", "`a reply`"),
             ("kill", "", "expected a node"),
             ("upgrade db", "upgrade", "has `upgrade`"),

@@ -184,7 +184,10 @@ fn print_directed(effect: &Effect, links: &str) -> String {
                 Replies::First(count) => format!("{count} {several}"),
                 _ => several.to_owned(),
             };
-            format!("{verb} {replies} {calls}")
+            format!(
+                "{verb} {replies} {calls}{}",
+                text_if(fault.awaits_pipeline, " after its pipeline")
+            )
         }
     }
 }

@@ -73,17 +73,12 @@ pub struct TestOutcome {
     /// Whether it failed only after a further call, or on other state than the result of the
     /// statement that the fault has hit, so that it may not know of the fault.
     pub went_on: bool,
-    /// Whether its error is known to come from the call that the fault has hit: no other call was
-    /// answered in between, and the test has no other threads or tasks.
-    pub is_error_certain: bool,
     /// The line of its function whose call the fault has hit, if it failed and has said so.
     pub hit_line: Option<u32>,
     /// The last line of its function that it has reached before it failed, if it has said so.
     pub last_line: Option<u32>,
     /// Whether it passed after waiting for a held reply until that was released.
     pub has_awaited_reply: bool,
-    /// Whether the caller of a lost reply closed its connection before the reset was due.
-    pub has_missed_reset: bool,
     /// Where its threads and tasks were when it hung, if it has said so.
     pub stack: Vec<String>,
 }

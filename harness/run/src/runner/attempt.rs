@@ -52,7 +52,6 @@ struct Hit {
     time_ns: Option<u64>,
     /// When a held reply was delivered, because its caller had not given up.
     released: Option<Instant>,
-    has_missed_reset: bool,
 }
 
 /// What an attempt adds to the history.
@@ -109,9 +108,8 @@ impl Attempt<'_> {
         *calls = self.nemesis.take_calls().await;
         let calls = calls.as_deref().unwrap_or_default();
         result.accepted_writes = accepted_writes(calls);
-        let Hit { time_ns, released, has_missed_reset } = hit.unwrap_or_default();
+        let Hit { time_ns, released } = hit.unwrap_or_default();
         result.test = test_outcome(&end, (&command.failure, &command.stack), calls, time_ns);
-        result.test.has_missed_reset = has_missed_reset;
         result.test.has_awaited_reply =
             !result.was_aborted && released.is_some_and(|it| it < ended);
         result.is_hang_forbidden =
@@ -249,7 +247,7 @@ impl Attempt<'_> {
     ) -> Option<Hit> {
         let (mut hit, mut held_since) = (Hit::default(), None);
         while let Some(state) = self.status().await.interceptions.remove(&id) {
-            (hit.time_ns, hit.has_missed_reset) = (state.first_hit_ns, state.has_missed_reset);
+            hit.time_ns = state.first_hit_ns;
             if state.first_caller.is_none() {
                 if is_overdue() {
                     return None;

@@ -58,12 +58,8 @@ pub(super) fn test_outcome(
     let earlier_lines = failure.lines_reached_ns.iter().filter(|it| Some(it.1) <= hit_ns);
     let hit_line = earlier_lines.max_by_key(|it| it.1).map(|it| it.0);
     let hit_line = hit_line.filter(|_| has_broken_connection);
-    // The exception may be that of a check which has waited for the lost write.
-    let is_own_call_hit = own_calls(calls).any(|it| !it.hits.is_empty());
-    let is_error_certain =
-        end == TestEnd::Error && is_own_call_hit && !failure.is_concurrent && !has_further_call;
     let last_line = failure.last_line;
-    TestOutcome { end, message, went_on, is_error_certain, hit_line, last_line, ..<_>::default() }
+    TestOutcome { end, message, went_on, hit_line, last_line, ..<_>::default() }
 }
 
 pub(super) fn shown_stack(stack: &[String]) -> Vec<String> {

@@ -196,6 +196,12 @@ impl Words<'_> {
         Ok(match (verb, of_calls) {
             (_, Some(mut fault)) => {
                 self.call_filters(&mut fault)?;
+                if fault.effect == ConnectionEffect::DropReply && self.take(&["after"]) {
+                    if !(self.take(&["its"]) && self.take(&["pipeline"])) {
+                        return Err(self.error(self.peek(), "expected `after its pipeline`"));
+                    }
+                    fault.awaits_pipeline = true;
+                }
                 Effect::Connections(fault)
             }
             ("delay", _) => {

@@ -92,7 +92,6 @@ pub(super) struct Connection {
     pub(super) decision: Decision,
     /// Until then, a reset is put off: requests are delivered, and replies are lost.
     pub(super) reset_due_ns: Option<u64>,
-    pub(super) has_missed_reset: bool,
     /// How many segments with new data the caller has sent.
     caller_segments: u64,
     /// Whether the caller sent more before the latest reply. The end of a pipeline that exceeds the
@@ -115,11 +114,6 @@ impl Connection {
             std::mem::take(&mut self.begins_with_reply).then(|| Event::Push(Request::default())),
         );
         events.into_iter().filter_map(|event| self.pair(event, now_ns)).collect()
-    }
-
-    pub(super) fn note_close_by_caller(&mut self) {
-        self.is_closed_by_caller = true;
-        self.has_missed_reset |= self.reset_due_ns.is_some();
     }
 
     fn pair(&mut self, event: Event, request_ns: u64) -> Option<Exchange> {

@@ -87,7 +87,6 @@ impl Interceptor {
             first_caller: self.faults.get(&id).and_then(|it| it.first_caller),
             first_hit_ns: self.faults.get(&id).and_then(|it| Some(it.hits.first()?.0)),
             is_holding: self.connections.values().any(waits),
-            has_missed_reset: self.connections.values().any(|it| it.has_missed_reset),
         }
     }
 
@@ -113,7 +112,7 @@ impl Interceptor {
         if segment.resets || segment.finishes && segment.payload.is_empty() {
             self.connections
                 .entry((segment.from, segment.to))
-                .and_modify(Connection::note_close_by_caller);
+                .and_modify(|it| it.is_closed_by_caller = true);
         }
         if segment.resets {
             self.connections
@@ -153,7 +152,7 @@ impl Interceptor {
             connection.decision = hit.map_or(connection.decision, |it| it.0);
             // The observer keeps the connection in view after the fault has ended.
             let can_wait = is_observed && segment.sequence.is_some();
-            if can_wait && hit.is_some_and(|it| awaits_pipeline(it.1)) {
+            if can_wait && hit.is_some_and(|it| it.1.awaits_pipeline) {
                 connection.reset_due_ns = Some(now_ns + PIPELINE_WAIT_NS);
             }
             if let Some(exchange) = exchange.filter(|_| is_observed) {
@@ -195,14 +194,6 @@ impl Interceptor {
             ends
         })
     }
-}
-
-/// An immediate reset would race with the further requests of a pipeline, so a step for one named
-/// reply would have different results from run to run.
-fn awaits_pipeline(fault: &ConnectionFault) -> bool {
-    fault.effect == ConnectionEffect::DropReply
-        && fault.named.is_some()
-        && matches!(fault.replies, Replies::Nth(_))
 }
 
 impl ActiveFault {

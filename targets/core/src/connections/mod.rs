@@ -91,6 +91,9 @@ pub struct ConnectionFault {
     pub named: Option<String>,
     /// The status of an HTTP error.
     pub status: u16,
+    /// Whether the reset after a lost reply is put off until the rest of a pipeline has arrived.
+    #[doc(hidden)]
+    pub awaits_pipeline: bool,
 }
 
 impl ConnectionFault {
@@ -103,6 +106,7 @@ impl ConnectionFault {
             matching: String::new(),
             named: None,
             status: 503,
+            awaits_pipeline: false,
         }
     }
 }
@@ -148,8 +152,6 @@ pub struct InterceptionState {
     pub first_hit_ns: Option<u64>,
     /// Whether it holds a reply that its caller still waits for, or has yet to reset that caller.
     pub is_holding: bool,
-    /// Whether a caller has closed its connection while its reset was put off.
-    pub has_missed_reset: bool,
 }
 
 /// The calls of one name from one endpoint to another.

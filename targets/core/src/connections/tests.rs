@@ -95,6 +95,36 @@ fn a_named_fault_counts_repetitions_once() {
     }
 }
 
+#[test]
+fn the_reset_after_a_lost_reply_is_immediate_unless_it_awaits_a_pipeline() {
+    use Decision::{Drop, Pass, Reset};
+    let [caller, server] = [40_000, 6379].map(|it| SocketAddrV4::new(Ipv4Addr::LOCALHOST, it));
+    let (request, reply) = ("*2\r\n$4\r\nINCR\r\n$1\r\na\r\n", ":1\r\n");
+    // Each has a time in milliseconds and a sequence number. The last one is a retransmission.
+    let segments = [(0, 0, request), (1, 0, reply), (20, request.len(), request), (201, 0, reply)];
+    for (awaits_pipeline, expected) in
+        [(false, [Pass, Reset, Reset, Reset]), (true, [Pass, Drop, Pass, Reset])]
+    {
+        let mut fault = ConnectionFault::new(ConnectionEffect::DropReply, Replies::Nth(1));
+        (fault.named, fault.awaits_pipeline) = (Some("INCR".to_owned()), awaits_pipeline);
+        let observer = ConnectionFault::new(ConnectionEffect::Observe, Replies::All);
+        let (mut interceptor, links) = (Interceptor::default(), vec![(SERVER, Endpoint::Clients)]);
+        for (id, fault) in [(OBSERVER_ID, observer), (1, fault)] {
+            interceptor.begin(id, ConnectionFault { links: links.clone(), ..fault });
+        }
+        let decisions = segments.map(|(time_ms, sequence, text)| {
+            let mut ends = [(Endpoint::Clients, caller), (SERVER, server)];
+            ends.rotate_left((text == reply).into());
+            let [(sender, from), (receiver, to)] = ends;
+            let (opens, finishes, resets) = Default::default();
+            let (sequence, payload) = (Some(sequence as u32), text.as_bytes());
+            let segment = TcpSegment { from, to, opens, finishes, resets, sequence, payload };
+            interceptor.inspect((sender, receiver), segment, time_ms * 1_000_000)
+        });
+        assert_eq!(decisions, expected);
+    }
+}
+
 /// Plays interleaved connections, with retransmissions. Returns their calls, and the number of
 /// hits of a fault.
 fn observe(

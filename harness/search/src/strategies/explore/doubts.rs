@@ -41,8 +41,8 @@ impl Exploration {
         let is_passed = attempt.state == State::Passed;
         let expected = observed.case.checked_effects().map_or(&[][..], |it| &it.expect);
         let NewEffects { count, order, .. } = &effects;
+        // From the outside, no failure can be told from that of a check for the lost write.
         let is_error_presumed = test.end.is_failure()
-            && !test.is_error_certain
             && !test.went_on
             && *count < self.baseline.effects
             && !Guarantee::AtMostOnce.is_sole_count(expected);

@@ -1,9 +1,9 @@
 //! The strategy of `tribunal exec --explore`. Pure.
 //!
-//! The first two rounds are baselines, which record the calls and effects of the test. The third
-//! has an attempt for each call and fault, on a fresh cluster. Later rounds repeat the attempts
-//! without a result, try the calls that only those have shown, and confirm that data which makes
-//! the test fail was left by the service.
+//! The first two rounds are baselines, which record the calls and effects of the test. A delayed
+//! run may follow, which finds its pipelines. The next round has an attempt for each call and
+//! fault, on a fresh cluster. Later rounds repeat the attempts without a result, try the calls that
+//! only those have shown, and confirm that data which makes the test fail was left by the service.
 
 mod doubts;
 mod partial_runs;
@@ -127,8 +127,9 @@ struct Attempt {
     /// If it holds a reply: the calls that share the timeout of its call.
     #[serde(default)]
     timeout_scope: Option<String>,
+    /// If it loses a reply: the further step that it needs on a link with pipelines.
     #[serde(default)]
-    loses_reply: bool,
+    pipeline_step: Option<String>,
     /// How the test has ended in its last try.
     #[serde(default)]
     outcome: TestOutcome,
@@ -329,10 +330,10 @@ impl Exploration {
 
     /// Returns how many attempts are due.
     fn plan_round(&mut self) -> u64 {
-        if std::mem::take(&mut self.needs_baseline) {
+        if std::mem::take(&mut self.needs_baseline) || self.pipelines.due_run().is_some() {
             return 1;
         }
-        let other_runs = self.plan_partial_runs() + usize::from(self.pipelines.is_run_due());
+        let partial_runs = self.plan_partial_runs();
         let survives_aborts = self.survives_aborts();
         // Timing may change a few calls, but not most.
         let may_be_timing = !self.lacks_most_calls();
@@ -359,7 +360,7 @@ impl Exploration {
                 _ => {}
             }
         }
-        (other_runs + self.steps_in(|state| *state == State::Waiting).len()) as u64
+        (partial_runs + self.steps_in(|state| *state == State::Waiting).len()) as u64
     }
 
     fn steps_without_call(&self) -> Vec<&str> {

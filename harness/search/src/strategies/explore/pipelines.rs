@@ -1,10 +1,10 @@
-//! Finds the calls that are sent in pipelines. Pure.
+//! Finds the calls that are sent in pipelines, and adds their steps. Pure.
 //!
 //! A quick server answers each request of a pipeline before the next one arrives, so the packets
 //! look as if the caller had waited. In the *delayed run*, requests take longer to arrive, and only
 //! those of a pipeline overlap.
 
-use super::{Exploration, State};
+use super::{Attempt, Exploration, State};
 use crate::analysis::observation::Observation;
 use crate::space::calls::{delay_of_requests, describe, is_http};
 use checkers_core::service::calls::Calls;
@@ -32,13 +32,13 @@ pub(super) struct Pipelines {
 }
 
 impl Pipelines {
-    pub(super) fn is_run_due(&self) -> bool {
-        self.scenario.is_some() && !self.has_begun
+    pub(super) fn due_run(&self) -> Option<&String> {
+        self.scenario.as_ref().filter(|_| !self.has_begun)
     }
 
     /// Returns the scenario of the delayed run, once.
     pub(super) fn begin_run(&mut self) -> Option<String> {
-        let scenario = self.scenario.clone().filter(|_| !self.has_begun)?;
+        let scenario = self.due_run()?.clone();
         self.has_begun = true;
         Some(scenario)
     }
@@ -49,14 +49,12 @@ impl Pipelines {
 }
 
 impl Exploration {
-    /// Delays the links on which a step loses the reply to a write. HTTP has no pipelines in
-    /// practice, since its clients repeat each request by itself.
+    /// Delays the links on which a step loses the reply to a write.
     pub(super) fn plan_delayed_run(&mut self, baselines: &[Calls; 2], roster: &Roster) {
-        let losses = self.attempts.iter().filter(|it| it.loses_reply);
+        let losses = self.attempts.iter().filter(|it| it.pipeline_step.is_some());
         let losses = BTreeSet::from_iter(losses.map(|it| &it.call));
         let calls = baselines.iter().flat_map(|it| &it.calls);
-        let writes = calls.filter(|it| !it.is_read && !is_http(it));
-        let writes = writes.filter(|it| losses.contains(&describe(it)));
+        let writes = calls.filter(|it| !it.is_read && losses.contains(&describe(it)));
         let steps = writes.filter_map(|call| delay_of_requests(call, DELAY_MS, roster));
         let steps = BTreeSet::from_iter(steps.map(|it| it.print(roster)));
         let requests: u64 = baselines[0].calls.iter().map(|it| it.count).sum();
@@ -73,14 +71,28 @@ impl Exploration {
     pub(super) fn end_delayed_run(&mut self, observed: &Observation) {
         let calls = self.name_calls(&observed.calls.clone().unwrap_or_default()).calls;
         let pipelined = calls.iter().filter(|it| it.is_pipelined && !it.is_read && !is_http(it));
-        self.pipelines.calls = pipelined.map(describe).collect();
+        self.pipelines.calls = pipelined.clone().map(describe).collect();
+        let links = BTreeSet::from_iter(pipelined.map(|it| (&it.caller, &it.server)));
+        let on_links = calls.iter().filter(|it| links.contains(&(&it.caller, &it.server)));
+        self.add_pipeline_steps(&on_links.map(describe).collect());
         self.pipelines.has_test_passed =
             observed.attempt.as_ref().is_some_and(|it| it.test.end == TestEnd::Passed);
     }
 
+    /// An immediate reset races with the rest of a pipeline, so each lost reply gets a second step
+    /// with a later reset. That one comes first, because its findings replay reliably.
+    fn add_pipeline_steps(&mut self, calls: &BTreeSet<String>) {
+        for attempt in std::mem::take(&mut self.attempts) {
+            let step = attempt.pipeline_step.clone().filter(|_| calls.contains(&attempt.call));
+            self.attempts.extend(step.map(|step| Attempt { step, ..attempt.clone() }));
+            self.attempts.push(attempt);
+        }
+    }
+
     /// A pipelined call may have passed the loss of its reply only by lucky timing.
     pub(super) fn untested_pipelines(&self) -> Vec<String> {
-        let passed = self.attempts.iter().filter(|it| it.loses_reply && it.state == State::Passed);
+        let losses = self.attempts.iter().filter(|it| it.pipeline_step.is_some());
+        let passed = losses.filter(|it| it.state == State::Passed);
         let passed = BTreeSet::from_iter(passed.map(|it| it.call.clone()));
         let of_calls = passed.intersection(&self.pipelines.calls).map(|call| {
             format!(

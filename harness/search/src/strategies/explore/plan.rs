@@ -82,8 +82,8 @@ impl Exploration {
             return self.needs_baseline.then_some(()).ok_or(Refusal::NeverContacted);
         };
         self.patterns = varying_names::patterns(&first_calls, calls);
-        let [one, other] = [&first_calls, calls].map(|it| self.name_calls(it));
-        let (fixed_tokens, truncated) = varying_names::fixed_tokens(&one, &other);
+        let general = [&first_calls, calls].map(|it| varying_names::generalize(it, &self.patterns));
+        let (fixed_tokens, truncated) = varying_names::fixed_tokens(&general[0], &general[1]);
         self.fixed_tokens = fixed_tokens;
         self.untested.extend(truncated.iter().map(|call| {
             format!(
@@ -92,7 +92,7 @@ impl Exploration {
                 varying_names::TOKENS_OF_CALL_MAX
             )
         }));
-        let named = [&first_calls, calls].map(|it| self.name_calls(it));
+        let named = general.map(|it| varying_names::split_by_tokens(it, &self.fixed_tokens));
         for calls in &named {
             self.plan_attempts(calls, &baseline.case, explorer);
         }
@@ -188,7 +188,7 @@ impl Exploration {
                 step: step.text,
                 timeout_scope: (step.effect == ConnectionEffect::HoldReply)
                     .then(|| steps::timeout_scope(call)),
-                loses_reply: step.effect == ConnectionEffect::DropReply,
+                pipeline_step: step.pipeline_step,
                 outcome: TestOutcome::default(),
                 had_new_fixtures: false,
                 effects_until_line: None,

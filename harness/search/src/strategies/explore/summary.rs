@@ -120,14 +120,6 @@ impl Exploration {
                 count(self.steps_with_presumed_error.len() as u64, "step")
             )
         });
-        let mut passed = self.attempts.iter().filter(|it| it.state == State::Passed);
-        let of_resets = passed.find(|it| it.outcome.has_missed_reset).map(|first| {
-            format!(
-                "the reset of the connection in steps such as `{}`, because the caller gave up \
-                 first; the reset takes about 200 ms, so give the caller a longer timeout",
-                first.step
-            )
-        });
         let of_pipelines = self.untested_pipelines();
         let skipped = self.attempts.iter().filter(|it| it.state == State::Skipped);
         let scopes = BTreeSet::from_iter(skipped.flat_map(|it| &it.timeout_scope));
@@ -138,7 +130,7 @@ impl Exploration {
                 HOLD.as_secs()
             )
         });
-        let of_steps = [of_fixtures, of_losses, of_resets].into_iter().flatten();
+        let of_steps = [of_fixtures, of_losses].into_iter().flatten();
         let of_steps = of_steps.chain(of_pipelines).chain(of_holds);
         self.untested.iter().cloned().chain(of_steps).collect()
     }
