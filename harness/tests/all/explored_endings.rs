@@ -278,7 +278,7 @@ def test():
         assert replies.readline()"#;
     let (flags, limit) = ("--faults lost-replies", "the loss of all replies to a pipeline");
     let pipeline = format!("{test} and replies.readline()");
-    project.explore("none", flags, &pipeline, (0, &[limit]));
+    project.explore("none", flags, &pipeline, (0, &[limit, "NOT TESTED: an immediate reset"]));
     // The end of this one leaves only after the first reply.
     let large = pipeline.replace("time.sleep(0.005)", "pass").replace(
         "(encode('RPUSH', 'reserved', new_item()))",
@@ -286,7 +286,8 @@ def test():
     );
     project.explore("none", flags, &large, (0, &[limit]));
     let in_turns = test.replace("time.sleep(0.005)", "replies.readline()");
-    assert!(!project.explore("none", flags, &in_turns, (0, &["1 of 1 step"])).contains(limit));
+    let text = project.explore("none", flags, &in_turns, (0, &[]));
+    assert!(!text.contains(limit) && !text.contains("after its"), "{text}");
     let impatient = "import timeit
 def test(stock):
     assert min(timeit.repeat(lambda: call('PING'), number=1, repeat=20)) < 0.05
@@ -313,7 +314,12 @@ def test():
     try: send(item := new_item())
     except OSError: send(item)"#;
     let (flags, step) = ("--faults lost-replies --calls SADD", "\"SADD\" after its pipeline");
-    project.explore("none", flags, test, (1, &["effect 2 times", step, "2 of 2 steps"]));
+    let text = project.explore("none", flags, test, (1, &["effect 2 times", step, "1 of 1 step"]));
+    // Earlier releases stored the step without its ending.
+    let file = text.split_once("tribunal verify ").unwrap().1.lines().next().unwrap();
+    let finding = std::fs::read_to_string(project.0.path().join(file)).unwrap();
+    project.write("known.toml", &finding.replace(" after its pipeline", ""));
+    project.explore("none", &format!("{flags} --known known.toml"), test, (0, &["still occurs"]));
 }
 
 #[test]

@@ -131,6 +131,12 @@ pub struct Finding {
     pub damage: Vec<String>,
 }
 
+/// The step that identifies the finding of an exploration. A lost reply stays the same step if its
+/// link gains or loses a pipeline.
+pub(super) fn explored_step(scenario: &[String]) -> String {
+    scenario.join("; ").trim_end_matches(" after its pipeline").to_owned()
+}
+
 impl Finding {
     /// Nothing if the case of this system has not failed.
     pub fn of_outcome(outcome: &CaseOutcome, system: &str) -> Option<Self> {
@@ -390,7 +396,9 @@ impl Finding {
             && self.needed_events.iter().all(|event| other.has_fault_near(event))
             && self.needed_operation.iter().all(|operation| other.may_need(operation))
             && match (&self.caused_by, &other.caused_by) {
-                _ if !other.test().is_empty() => self.scenario == other.scenario,
+                _ if !other.test().is_empty() => {
+                    explored_step(&self.scenario) == explored_step(&other.scenario)
+                }
                 (Some(needed), Some(observed)) => observed.includes(needed),
                 // The journal of an earlier release has only faults.
                 (None, _) => can_trigger(&self.causes, &other.symptom, &other.causes),

@@ -2,6 +2,7 @@
 
 use super::{Finding, KnownFinding, ListedCause};
 use crate::analysis::symptom::{Cause, NO_FAULT, can_trigger};
+use crate::findings::finding::explored_step;
 
 impl KnownFinding {
     /// The faults whose stronger forms it does not excuse.
@@ -23,7 +24,7 @@ impl KnownFinding {
     /// calls of fixtures too. Their steps are therefore compared without numbers and tables.
     fn has_step_of(&self, finding: &Finding) -> bool {
         let is_older = self.all_settings().ok().flatten().is_some_and(|it| it.baseline.is_none());
-        let [old, new] = [&self.scenario, &finding.scenario].map(|it| it.join("; "));
+        let [old, new] = [&self.scenario, &finding.scenario].map(|it| explored_step(it));
         let has_body =
             finding.command.windows(2).any(|it| it[0] == "--baseline" && it[1].starts_with("body"));
         old == new || is_older && is_former_step(&old, &new, has_body)

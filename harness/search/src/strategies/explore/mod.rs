@@ -127,7 +127,7 @@ struct Attempt {
     /// If it holds a reply: the calls that share the timeout of its call.
     #[serde(default)]
     timeout_scope: Option<String>,
-    /// If it loses a reply: the further step that it needs on a link with pipelines.
+    /// If it loses a reply: the form that its step takes on a link with pipelines.
     #[serde(default)]
     pipeline_step: Option<String>,
     /// How the test has ended in its last try.

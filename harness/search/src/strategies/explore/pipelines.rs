@@ -1,10 +1,10 @@
-//! Finds the calls that are sent in pipelines, and adds their steps. Pure.
+//! Finds the calls that are sent in pipelines, and adapts their steps. Pure.
 //!
 //! A quick server answers each request of a pipeline before the next one arrives, so the packets
 //! look as if the caller had waited. In the *delayed run*, requests take longer to arrive, and only
 //! those of a pipeline overlap.
 
-use super::{Attempt, Exploration, State};
+use super::{Exploration, State};
 use crate::analysis::observation::Observation;
 use crate::space::calls::{delay_of_requests, describe, is_http};
 use checkers_core::service::calls::Calls;
@@ -29,6 +29,8 @@ pub(super) struct Pipelines {
     has_test_passed: bool,
     /// The calls that may write, and whose requests were sent before an earlier reply.
     calls: BTreeSet<String>,
+    /// All calls on the links of those.
+    calls_on_links: BTreeSet<String>,
 }
 
 impl Pipelines {
@@ -74,18 +76,20 @@ impl Exploration {
         self.pipelines.calls = pipelined.clone().map(describe).collect();
         let links = BTreeSet::from_iter(pipelined.map(|it| (&it.caller, &it.server)));
         let on_links = calls.iter().filter(|it| links.contains(&(&it.caller, &it.server)));
-        self.add_pipeline_steps(&on_links.map(describe).collect());
+        self.pipelines.calls_on_links = on_links.map(describe).collect();
+        self.delay_resets_of_pipelines();
         self.pipelines.has_test_passed =
             observed.attempt.as_ref().is_some_and(|it| it.test.end == TestEnd::Passed);
     }
 
-    /// An immediate reset races with the rest of a pipeline, so each lost reply gets a second step
-    /// with a later reset. That one comes first, because its findings replay reliably.
-    fn add_pipeline_steps(&mut self, calls: &BTreeSet<String>) {
-        for attempt in std::mem::take(&mut self.attempts) {
-            let step = attempt.pipeline_step.clone().filter(|_| calls.contains(&attempt.call));
-            self.attempts.extend(step.map(|step| Attempt { step, ..attempt.clone() }));
-            self.attempts.push(attempt);
+    /// An immediate reset would race with the rest of a pipeline, so the result of a step would
+    /// differ from run to run.
+    pub(super) fn delay_resets_of_pipelines(&mut self) {
+        let calls = &self.pipelines.calls_on_links;
+        for attempt in self.attempts.iter_mut().filter(|it| calls.contains(&it.call)) {
+            if let Some(step) = &attempt.pipeline_step {
+                attempt.step.clone_from(step);
+            }
         }
     }
 
@@ -107,6 +111,12 @@ impl Exploration {
                  for each request to show its pipelines; give it longer timeouts"
             )
         });
-        of_calls.chain(of_run).collect()
+        let of_resets = passed.intersection(&self.pipelines.calls_on_links).next().map(|call| {
+            format!(
+                "an immediate reset after the lost reply to calls such as {call}, because the reset \
+                 takes about 200 ms on a link with pipelines, and a caller may give up earlier"
+            )
+        });
+        of_calls.chain(of_resets).chain(of_run).collect()
     }
 }

@@ -183,7 +183,9 @@ impl Exploration {
             let is_commit = is_of_mock || call.name.starts_with("COMMIT");
             let rank =
                 (call.is_read, !is_commit, call.distinct_replies == 0, caller == Caller::Test);
-            let steps = steps.into_iter().filter(|it| !planned.contains(&it.text));
+            let steps = steps.into_iter().filter(|step| {
+                [&step.text].into_iter().chain(&step.pipeline_step).all(|it| !planned.contains(it))
+            });
             let attempt = |step: Step| Attempt {
                 step: step.text,
                 timeout_scope: (step.effect == ConnectionEffect::HoldReply)
@@ -220,6 +222,7 @@ impl Exploration {
             }
             self.attempts.push(attempt);
         }
+        self.delay_resets_of_pipelines();
     }
 
     fn add_limit(&mut self, text: String) {

@@ -32,7 +32,7 @@ pub(super) struct Step {
     /// The number of the call's variant that it hits.
     pub(super) variant: u32,
     pub(super) text: String,
-    /// The further step that it needs if its link has pipelines. HTTP has none in practice.
+    /// The form that a lost reply takes if its link has pipelines. HTTP has none in practice.
     pub(super) pipeline_step: Option<String>,
 }
 
