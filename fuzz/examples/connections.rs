@@ -22,7 +22,16 @@ fuzz_target!(|bytes: &[u8]| {
         let [(sender, from), (receiver, to)] = ends;
         for payload in turn.split(|it| *it == 0xFE) {
             let (opens, finishes, resets, sequence) = Default::default();
-            let segment = TcpSegment { from, to, opens, finishes, resets, sequence, payload };
+            let segment = TcpSegment {
+                from,
+                to,
+                opens,
+                finishes,
+                resets,
+                sequence,
+                acknowledgment: None,
+                payload,
+            };
             assert_eq!(interceptor.inspect((sender, receiver), segment, 0), Decision::Pass);
         }
         ends.reverse();

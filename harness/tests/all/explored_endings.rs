@@ -307,7 +307,7 @@ fn the_rest_of_a_pipeline_is_delivered_after_its_first_reply_is_lost() {
 def send(item):
     with socket.create_connection(('db', 6379)) as connection:
         connection.sendall(encode('SADD', 'queues', 'default'))
-        time.sleep(0.02)
+        time.sleep(0.005)
         connection.sendall(encode('RPUSH', 'reserved', item))
         connection.recv(1)
 def test():
@@ -383,7 +383,7 @@ def test(stock):
 
 #[test]
 fn a_flaky_test_is_named_and_is_no_finding() {
-    // Each process has a number, and the test fails throughout one of them.
+    // The test fails throughout one process. Those of the baselines and the delayed run come first.
     let flaky = |number: u32| {
         format!(
             "with open('processes', 'a') as file: NUMBER = file.tell(); file.write('x')
@@ -391,7 +391,7 @@ def test(stock):\n    stock.try_reserve(new_item())\n    assert NUMBER != {numbe
         )
     };
     for (number, phrase) in
-        [(0, "the test is flaky"), (1, "the test is flaky"), (2, "either the test is flaky")]
+        [(0, "the test is flaky"), (1, "the test is flaky"), (3, "either the test is flaky")]
     {
         let Some(project) = Project::new() else { return };
         let flags = "--faults lost-replies --fault-length 1s";

@@ -19,6 +19,8 @@ pub struct TcpSegment<'a> {
     pub resets: bool,
     /// Nothing if data is never sent twice.
     pub sequence: Option<u32>,
+    /// The sequence number that follows the data which its sender has received.
+    pub acknowledgment: Option<u32>,
     pub payload: &'a [u8],
 }
 
@@ -97,6 +99,8 @@ pub(super) struct Connection {
     /// Whether the caller sent more before the latest reply. The end of a pipeline that exceeds the
     /// congestion window leaves only after its first replies.
     is_in_pipeline: bool,
+    /// The sequence number that follows the latest reply.
+    reply_end: Option<u32>,
 }
 
 impl Connection {
@@ -109,6 +113,11 @@ impl Connection {
     ) -> Vec<Exchange> {
         let data @ [_, ..] = self.unseen_part(segment, is_from_server) else { return Vec::new() };
         self.caller_segments += u64::from(!is_from_server);
+        // Nagle's algorithm may send a request just before an earlier reply reaches the caller.
+        if !is_from_server && let Some((received, end)) = segment.acknowledgment.zip(self.reply_end)
+        {
+            self.is_in_pipeline |= received.wrapping_sub(end).cast_signed() < 0;
+        }
         let mut events = self.conversation.read(data, is_from_server);
         events.extend(
             std::mem::take(&mut self.begins_with_reply).then(|| Event::Push(Request::default())),
@@ -152,6 +161,7 @@ impl Connection {
                     later.is_pipelined |= later.segment_number > answered.segment_number;
                 }
                 self.is_in_pipeline = self.caller_segments > answered.segment_number;
+                self.reply_end = self.next_sequences[1];
                 Exchange { reply: Some(outcome), is_new: false, ..answered }
             }
         })

@@ -26,6 +26,7 @@ fn hit_requests(mut fault: ConnectionFault, link: (Endpoint, Endpoint)) -> Vec<u
                 finishes: false,
                 resets: false,
                 sequence: None,
+                acknowledgment: None,
                 payload: text.as_bytes(),
             };
             interceptor.inspect(link, segment, now_ns)
@@ -84,7 +85,16 @@ fn a_named_fault_counts_repetitions_once() {
         interceptor.begin(1, fault);
         let mut is_hit = |link, from, to, text: &str| {
             let ((opens, finishes, resets, sequence), payload) = (<_>::default(), text.as_bytes());
-            let segment = TcpSegment { from, to, opens, finishes, resets, sequence, payload };
+            let segment = TcpSegment {
+                from,
+                to,
+                opens,
+                finishes,
+                resets,
+                sequence,
+                acknowledgment: None,
+                payload,
+            };
             interceptor.inspect(link, segment, 0) != Decision::Pass
         };
         let hit = exchanges.iter().position(|(request, reply)| {
@@ -95,34 +105,71 @@ fn a_named_fault_counts_repetitions_once() {
     }
 }
 
+const INCREMENT: &str = "*2\r\n$4\r\nINCR\r\n$1\r\na\r\n";
+const NEW_VALUE: &str = ":1\r\n";
+
+/// Plays one observed connection. Each segment has a time in milliseconds, a sequence number and an
+/// acknowledgment number. Returns the decisions and the calls.
+fn play_segments(
+    fault: Option<ConnectionFault>,
+    segments: &[(u64, usize, usize, &str)],
+) -> (Vec<Decision>, Vec<Call>) {
+    let [caller, server] = [40_000, 6379].map(|it| SocketAddrV4::new(Ipv4Addr::LOCALHOST, it));
+    let mut interceptor = observing_interceptor(fault);
+    let decisions = segments.iter().map(|&(time_ms, sequence, acknowledgment, text)| {
+        let mut ends = [(Endpoint::Clients, caller), (SERVER, server)];
+        ends.rotate_left((text == NEW_VALUE).into());
+        let [(sender, from), (receiver, to)] = ends;
+        let ((opens, finishes, resets), payload) = (Default::default(), text.as_bytes());
+        let [sequence, acknowledgment] = [sequence, acknowledgment].map(|it| Some(it as u32));
+        let segment =
+            TcpSegment { from, to, opens, finishes, resets, sequence, acknowledgment, payload };
+        interceptor.inspect((sender, receiver), segment, time_ms * 1_000_000)
+    });
+    (decisions.collect(), interceptor.end(OBSERVER_ID, 0).calls)
+}
+
 #[test]
 fn the_reset_after_a_lost_reply_is_immediate_unless_it_awaits_a_pipeline() {
     use Decision::{Drop, Pass, Reset};
-    let [caller, server] = [40_000, 6379].map(|it| SocketAddrV4::new(Ipv4Addr::LOCALHOST, it));
-    let (request, reply) = ("*2\r\n$4\r\nINCR\r\n$1\r\na\r\n", ":1\r\n");
-    // Each has a time in milliseconds and a sequence number. The last one is a retransmission.
-    let segments = [(0, 0, request), (1, 0, reply), (20, request.len(), request), (201, 0, reply)];
+    let length = INCREMENT.len();
+    let segments = [
+        (0, 0, 0, INCREMENT),
+        (1, 0, length, NEW_VALUE),
+        (20, length, 0, INCREMENT),
+        (201, 0, 2 * length, NEW_VALUE),
+    ];
     for (awaits_pipeline, expected) in
         [(false, [Pass, Reset, Reset, Reset]), (true, [Pass, Drop, Pass, Reset])]
     {
         let mut fault = ConnectionFault::new(ConnectionEffect::DropReply, Replies::Nth(1));
         (fault.named, fault.awaits_pipeline) = (Some("INCR".to_owned()), awaits_pipeline);
-        let observer = ConnectionFault::new(ConnectionEffect::Observe, Replies::All);
-        let (mut interceptor, links) = (Interceptor::default(), vec![(SERVER, Endpoint::Clients)]);
-        for (id, fault) in [(OBSERVER_ID, observer), (1, fault)] {
-            interceptor.begin(id, ConnectionFault { links: links.clone(), ..fault });
-        }
-        let decisions = segments.map(|(time_ms, sequence, text)| {
-            let mut ends = [(Endpoint::Clients, caller), (SERVER, server)];
-            ends.rotate_left((text == reply).into());
-            let [(sender, from), (receiver, to)] = ends;
-            let (opens, finishes, resets) = Default::default();
-            let (sequence, payload) = (Some(sequence as u32), text.as_bytes());
-            let segment = TcpSegment { from, to, opens, finishes, resets, sequence, payload };
-            interceptor.inspect((sender, receiver), segment, time_ms * 1_000_000)
-        });
-        assert_eq!(decisions, expected);
+        assert_eq!(play_segments(Some(fault), &segments).0, expected);
     }
+}
+
+#[test]
+fn a_request_is_pipelined_if_it_does_not_acknowledge_the_previous_reply() {
+    let length = INCREMENT.len();
+    for (received, is_pipelined) in [(0, true), (NEW_VALUE.len(), false)] {
+        let segments = [
+            (0, 0, 0, INCREMENT),
+            (1, 0, length, NEW_VALUE),
+            (2, length, received, INCREMENT),
+            (3, NEW_VALUE.len(), 2 * length, NEW_VALUE),
+        ];
+        assert_eq!(play_segments(None, &segments).1[0].is_pipelined, is_pipelined);
+    }
+}
+
+/// The fault has the id 1.
+fn observing_interceptor(fault: Option<ConnectionFault>) -> Interceptor {
+    let (mut interceptor, links) = (Interceptor::default(), vec![(SERVER, Endpoint::Clients)]);
+    let observer = ConnectionFault::new(ConnectionEffect::Observe, Replies::All);
+    for (id, fault) in [(OBSERVER_ID, observer)].into_iter().chain(fault.map(|it| (1, it))) {
+        interceptor.begin(id, ConnectionFault { links: links.clone(), ..fault });
+    }
+    interceptor
 }
 
 /// Plays interleaved connections, with retransmissions. Returns their calls, and the number of
@@ -132,11 +179,7 @@ fn observe(
     fault: Option<ConnectionFault>,
     stream: &mut Stream,
 ) -> (Vec<Call>, u64) {
-    let (mut interceptor, links) = (Interceptor::default(), vec![(SERVER, Endpoint::Clients)]);
-    let observer = ConnectionFault::new(ConnectionEffect::Observe, Replies::All);
-    for (id, fault) in [(OBSERVER_ID, observer)].into_iter().chain(fault.map(|it| (1, it))) {
-        interceptor.begin(id, ConnectionFault { links: links.clone(), ..fault });
-    }
+    let mut interceptor = observing_interceptor(fault);
     let open = |dialogue: &Dialogue| [(false, Vec::new())].into_iter().chain(dialogue.clone());
     let mut open =
         Vec::from_iter((40_000..).zip(dialogues).map(|it| (it.0, open(it.1), [u32::MAX - 40; 2])));
@@ -159,6 +202,7 @@ fn observe(
             finishes: false,
             resets: false,
             sequence,
+            acknowledgment: None,
             payload,
         };
         for _ in 0..stream.between(1, 2) {

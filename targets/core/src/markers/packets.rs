@@ -123,10 +123,16 @@ mod tests {
             let (mut packets, to) = (PacketMarkers::default(), "10.0.0.1:1".parse().unwrap());
             for range in ranges {
                 let sequence = first.map(|it| it.wrapping_add(range.start as u32));
-                let (opens, finishes, resets) = Default::default();
-                let payload = &text.as_bytes()[range];
-                let segment =
-                    TcpSegment { from: to, to, opens, finishes, resets, sequence, payload };
+                let segment = TcpSegment {
+                    from: to,
+                    to,
+                    opens: false,
+                    finishes: false,
+                    resets: false,
+                    sequence,
+                    acknowledgment: None,
+                    payload: &text.as_bytes()[range],
+                };
                 packets.observe_segment(Passage::Exit, (0, 1), 0, &segment);
             }
             let events = packets.trace.events.into_iter();

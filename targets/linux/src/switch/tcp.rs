@@ -33,6 +33,8 @@ impl<'a> TcpPacket<'a> {
             finishes: flags & FIN != 0,
             resets: flags & RST != 0,
             sequence: Some(u32::from_be_bytes([4, 5, 6, 7].map(|at| header[at]))),
+            acknowledgment: (flags & ACK != 0)
+                .then(|| u32::from_be_bytes([8, 9, 10, 11].map(|at| header[at]))),
             payload: packet.get(payload_start(packet)?..)?,
         };
         Some(Self { segment, ethernet: &packet[VNET_HEADER_BYTES..IP_START], header })

@@ -22,6 +22,7 @@ fn as_tcp(Segment { from, to, content }: &Segment) -> TcpSegment<'_> {
         finishes: *content == Content::Finish,
         resets: *content == Content::Reset,
         sequence: None,
+        acknowledgment: None,
         payload: content.payload(),
     }
 }
