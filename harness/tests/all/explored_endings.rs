@@ -278,7 +278,7 @@ def test():
         assert replies.readline()"#;
     let (flags, limit) = ("--faults lost-replies", "the loss of all replies to a pipeline");
     let pipeline = format!("{test} and replies.readline()");
-    project.explore("none", flags, &pipeline, (0, &[limit, "NOT TESTED: an immediate reset"]));
+    project.explore("none", flags, &pipeline, (0, &[limit, "and an immediate reset"]));
     // The end of this one leaves only after the first reply.
     let large = pipeline.replace("time.sleep(0.005)", "pass").replace(
         "(encode('RPUSH', 'reserved', new_item()))",

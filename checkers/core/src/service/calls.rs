@@ -26,7 +26,7 @@ pub struct Call {
     /// Whether each of its requests is known to be a read.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_read: bool,
-    /// In an exploration: whether one of its requests was part of a pipeline of several packets.
+    /// In an exploration: whether one of its requests has continued a pipeline.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_pipelined: bool,
     /// In an exploration: the digests of the words in its requests that mix letters and digits,

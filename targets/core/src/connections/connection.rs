@@ -48,8 +48,7 @@ pub(super) struct Exchange {
     pub(super) reply: Option<Outcome>,
     /// False for the reply to a request that was reported before.
     pub(super) is_new: bool,
-    /// Whether it ended in a later segment than a request whose reply it has not waited for. Timing
-    /// then decides which replies share a segment.
+    /// Whether it was sent before the reply to an earlier request had reached the caller.
     pub(super) is_pipelined: bool,
     /// The number of the caller's segment that has completed the request.
     segment_number: u64,
@@ -157,8 +156,9 @@ impl Connection {
             Event::Reply(number, outcome) => {
                 let position = self.unanswered.iter().rposition(|it| it.0 == number)?;
                 let answered = self.unanswered.remove(position)?.1;
+                // Requests in one segment count too, since a relay may have joined them by chance.
                 for (_, later) in self.unanswered.range_mut(..position) {
-                    later.is_pipelined |= later.segment_number > answered.segment_number;
+                    later.is_pipelined = true;
                 }
                 self.is_in_pipeline = self.caller_segments > answered.segment_number;
                 self.reply_end = self.next_sequences[1];

@@ -167,7 +167,7 @@ pub struct Call {
     pub accepted_writes: u64,
     /// False if each of its requests is known to be a read.
     pub may_write: bool,
-    /// Whether one of its requests has continued a pipeline of several packets.
+    /// Whether one of its requests was sent before the reply to an earlier one had arrived.
     pub is_pipelined: bool,
     pub hits: BTreeMap<ConnectionEffect, u64>,
     /// The fingerprints of its requests and of its replies, since the observer last began.

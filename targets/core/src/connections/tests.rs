@@ -162,6 +162,17 @@ fn a_request_is_pipelined_if_it_does_not_acknowledge_the_previous_reply() {
     }
 }
 
+#[test]
+fn a_request_is_pipelined_if_it_shares_its_segment_with_an_earlier_one() {
+    let (requests, length) = (INCREMENT.repeat(2), 2 * INCREMENT.len());
+    let segments = [
+        (0, 0, 0, requests.as_str()),
+        (1, 0, length, NEW_VALUE),
+        (1, NEW_VALUE.len(), length, NEW_VALUE),
+    ];
+    assert!(play_segments(None, &segments).1[0].is_pipelined);
+}
+
 /// The fault has the id 1.
 fn observing_interceptor(fault: Option<ConnectionFault>) -> Interceptor {
     let (mut interceptor, links) = (Interceptor::default(), vec![(SERVER, Endpoint::Clients)]);

@@ -27,9 +27,7 @@ pub(super) struct Pipelines {
     pub(super) has_begun: bool,
     /// Otherwise it may have ended before some of its pipelines.
     has_test_passed: bool,
-    /// The calls that may write, and whose requests were sent before an earlier reply.
-    calls: BTreeSet<String>,
-    /// All calls on the links of those.
+    /// The calls on the links on which a write was sent before the reply to an earlier request.
     calls_on_links: BTreeSet<String>,
 }
 
@@ -73,7 +71,6 @@ impl Exploration {
     pub(super) fn end_delayed_run(&mut self, observed: &Observation) {
         let calls = self.name_calls(&observed.calls.clone().unwrap_or_default()).calls;
         let pipelined = calls.iter().filter(|it| it.is_pipelined && !it.is_read && !is_http(it));
-        self.pipelines.calls = pipelined.clone().map(describe).collect();
         let links = BTreeSet::from_iter(pipelined.map(|it| (&it.caller, &it.server)));
         let on_links = calls.iter().filter(|it| links.contains(&(&it.caller, &it.server)));
         self.pipelines.calls_on_links = on_links.map(describe).collect();
@@ -93,17 +90,11 @@ impl Exploration {
         }
     }
 
-    /// A pipelined call may have passed the loss of its reply only by lucky timing.
+    /// The steps of lost replies do not cover every case if there may be pipelines.
     pub(super) fn untested_pipelines(&self) -> Vec<String> {
         let losses = self.attempts.iter().filter(|it| it.pipeline_step.is_some());
         let passed = losses.filter(|it| it.state == State::Passed);
         let passed = BTreeSet::from_iter(passed.map(|it| it.call.clone()));
-        let of_calls = passed.intersection(&self.pipelines.calls).map(|call| {
-            format!(
-                "{LOSS_OF_ALL_REPLIES} with {call}, because its step may have lost only the later \
-                 ones"
-            )
-        });
         let Pipelines { has_begun, has_test_passed, .. } = self.pipelines;
         let of_run = (has_begun && !has_test_passed && !passed.is_empty()).then(|| {
             format!(
@@ -111,12 +102,12 @@ impl Exploration {
                  for each request to show its pipelines; give it longer timeouts"
             )
         });
-        let of_resets = passed.intersection(&self.pipelines.calls_on_links).next().map(|call| {
+        let of_links = passed.intersection(&self.pipelines.calls_on_links).next().map(|call| {
             format!(
-                "an immediate reset after the lost reply to calls such as {call}, because the reset \
-                 takes about 200 ms on a link with pipelines, and a caller may give up earlier"
+                "{LOSS_OF_ALL_REPLIES}, and an immediate reset, on the link of calls such as \
+                 {call}: a step may lose only the later replies, and its reset takes about 200 ms"
             )
         });
-        of_calls.chain(of_resets).chain(of_run).collect()
+        of_links.into_iter().chain(of_run).collect()
     }
 }
