@@ -278,7 +278,7 @@ def test():
         assert replies.readline()"#;
     let (flags, limit) = ("--faults lost-replies", "the loss of all replies to a pipeline");
     let pipeline = format!("{test} and replies.readline()");
-    project.explore("none", flags, &pipeline, (0, &[limit, "and an immediate reset"]));
+    project.explore("none", flags, &pipeline, (0, &[limit, "an immediate reset"]));
     // The end of this one leaves only after the first reply.
     let large = pipeline.replace("time.sleep(0.005)", "pass").replace(
         "(encode('RPUSH', 'reserved', new_item()))",
@@ -287,17 +287,19 @@ def test():
     project.explore("none", flags, &large, (0, &[limit]));
     let in_turns = test.replace("time.sleep(0.005)", "replies.readline()");
     let text = project.explore("none", flags, &in_turns, (0, &[]));
-    assert!(!text.contains(limit) && !text.contains("after its"), "{text}");
+    assert!(!text.contains("immediate reset") && !text.contains("after its"), "{text}");
+    let with_long_pause = pipeline.replace("0.005", "0.3");
+    project.explore("none", flags, &with_long_pause, (0, &["a pause of more than 100 ms"]));
     let impatient = "import timeit
 def test(stock):
     assert min(timeit.repeat(lambda: call('PING'), number=1, repeat=20)) < 0.05
     stock.reserve(new_item())";
-    project.explore("none", flags, impatient, (0, &["has to pass with a delay of 50 ms"]));
+    project.explore("none", flags, impatient, (0, &["has to pass with a delay of"]));
     let busy = "def test(stock):
     for _ in range(1200): call('GET', 'cart')
     stock.reserve(new_item())";
     let flags = format!("{flags} --calls RPUSH");
-    project.explore("none", &flags, busy, (0, &["at most 1200 requests"]));
+    project.explore("none", &flags, busy, (0, &["would take more than a minute"]));
 }
 
 #[test]
@@ -320,6 +322,8 @@ def test():
     let finding = std::fs::read_to_string(project.0.path().join(file)).unwrap();
     project.write("known.toml", &finding.replace(" after its pipeline", ""));
     project.explore("none", &format!("{flags} --known known.toml"), test, (0, &["still occurs"]));
+    // The delayed run has to outlast this pause.
+    project.explore("none", flags, &test.replace("0.005", "0.06"), (1, &["effect 2 times", step]));
 }
 
 #[test]

@@ -27,7 +27,7 @@ pub use describe::describe;
 pub use parse::QUIET_MS;
 pub use parse::ScenarioError;
 #[doc(hidden)]
-pub use print::seconds;
+pub use print::{AFTER_PIPELINE, seconds};
 pub use schedule::{is_scheduled_as_scenario, schedule};
 #[doc(hidden)]
 pub use step::Audit;

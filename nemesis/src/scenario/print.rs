@@ -10,6 +10,9 @@ use serde_json::json;
 use targets_core::connections::{ConnectionEffect, Replies};
 use targets_core::links::{Link, NodeId};
 
+/// The ending of a lost reply whose reset waits for the rest of its pipeline.
+pub const AFTER_PIPELINE: &str = " after its pipeline";
+
 impl StepKind {
     /// Its line in a scenario of this cluster.
     pub fn print(&self, roster: &Roster) -> String {
@@ -184,10 +187,7 @@ fn print_directed(effect: &Effect, links: &str) -> String {
                 Replies::First(count) => format!("{count} {several}"),
                 _ => several.to_owned(),
             };
-            format!(
-                "{verb} {replies} {calls}{}",
-                text_if(fault.awaits_pipeline, " after its pipeline")
-            )
+            format!("{verb} {replies} {calls}{}", text_if(fault.awaits_pipeline, AFTER_PIPELINE))
         }
     }
 }

@@ -29,6 +29,10 @@ pub struct Call {
     /// In an exploration: whether one of its requests has continued a pipeline.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_pipelined: bool,
+    /// In an exploration: the longest time between a reply and one of its requests on the same
+    /// connection.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub longest_pause_ms: Option<u64>,
     /// In an exploration: the digests of the words in its requests that mix letters and digits,
     /// each with the number of distinct replies to those requests.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]

@@ -34,6 +34,7 @@ pub(super) fn record(
             kind.tokens.extend(call.tokens.iter().map(|(token, replies)| (*token, replies.len())));
             kind.tokens_of_repetitions.extend(call.tokens_of_repetitions);
             kind.is_pipelined |= call.is_pipelined;
+            kind.longest_pause_ms = kind.longest_pause_ms.max(Some(call.longest_pause_ms));
         }
         kind.count += call.count;
         kind.unreadable_age_ms =

@@ -134,7 +134,7 @@ pub struct Finding {
 /// The step that identifies the finding of an exploration. A lost reply stays the same step if its
 /// link gains or loses a pipeline.
 pub(super) fn explored_step(scenario: &[String]) -> String {
-    scenario.join("; ").trim_end_matches(" after its pipeline").to_owned()
+    scenario.join("; ").trim_end_matches(nemesis::scenario::AFTER_PIPELINE).to_owned()
 }
 
 impl Finding {

@@ -42,13 +42,6 @@ pub(crate) fn step_at(
     step_between_ends(call, Effect::Connections(fault), roster)
 }
 
-/// Loses this reply to the call, and delivers the rest of its pipeline before the reset.
-pub(crate) fn loss_after_pipeline(call: &Call, number: u32, roster: &Roster) -> Option<StepKind> {
-    let mut fault = ConnectionFault::new(ConnectionEffect::DropReply, Replies::Nth(number));
-    (fault.named, fault.awaits_pipeline) = (Some(call.name.clone()), true);
-    step_between_ends(call, Effect::Connections(fault), roster)
-}
-
 /// Delays all packets from the caller of this call to its server.
 pub(crate) fn delay_of_requests(call: &Call, delay_ms: u32, roster: &Roster) -> Option<StepKind> {
     let link = Link { delay_us: delay_ms * 1000, ..Link::default() };

@@ -89,6 +89,7 @@ impl Entry {
             accepted_writes: 0,
             may_write: false,
             is_pipelined: false,
+            longest_pause_ms: 0,
             hits: BTreeMap::new(),
             requests: BTreeSet::new(),
             replies: BTreeSet::new(),
@@ -115,6 +116,7 @@ impl Entry {
         call.accepted_writes += u64::from(is_accepted && is_write);
         call.may_write |= !request.is_read || request.may_write;
         call.is_pipelined |= exchange.is_pipelined;
+        call.longest_pause_ms = call.longest_pause_ms.max(exchange.pause_ns / 1_000_000);
         if request.class == Class::Boundary {
             return;
         }

@@ -50,6 +50,8 @@ pub(super) struct Exchange {
     pub(super) is_new: bool,
     /// Whether it was sent before the reply to an earlier request had reached the caller.
     pub(super) is_pipelined: bool,
+    /// The time between the latest reply on its connection and the request.
+    pub(super) pause_ns: u64,
     /// The number of the caller's segment that has completed the request.
     segment_number: u64,
     /// Whether the server has reported that no transaction is open after it.
@@ -81,7 +83,7 @@ impl Exchange {
 
 #[derive(Debug, Default)]
 pub(super) struct Connection {
-    pub(super) conversation: Conversation,
+    conversation: Conversation,
     /// The sequence numbers that follow the data of the caller and of the server.
     next_sequences: [Option<u32>; 2],
     unanswered: VecDeque<(u64, Exchange)>,
@@ -100,9 +102,16 @@ pub(super) struct Connection {
     is_in_pipeline: bool,
     /// The sequence number that follows the latest reply.
     reply_end: Option<u32>,
+    last_reply_ns: Option<u64>,
 }
 
 impl Connection {
+    pub(super) fn begin_observation(&mut self) {
+        self.conversation.begin_observation();
+        // No step loses an earlier reply, so the pause after it does not matter.
+        self.last_reply_ns = None;
+    }
+
     /// The messages that this segment completes.
     pub(super) fn read(
         &mut self,
@@ -134,6 +143,7 @@ impl Connection {
                 reply,
                 is_new: true,
                 is_pipelined: self.is_in_pipeline,
+                pause_ns: self.last_reply_ns.map_or(0, |it| request_ns.saturating_sub(it)),
                 segment_number: self.caller_segments,
                 leaves_no_transaction: false,
                 sizes,
@@ -161,7 +171,7 @@ impl Connection {
                     later.is_pipelined = true;
                 }
                 self.is_in_pipeline = self.caller_segments > answered.segment_number;
-                self.reply_end = self.next_sequences[1];
+                (self.reply_end, self.last_reply_ns) = (self.next_sequences[1], Some(request_ns));
                 Exchange { reply: Some(outcome), is_new: false, ..answered }
             }
         })

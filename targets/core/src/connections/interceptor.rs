@@ -45,7 +45,7 @@ impl Interceptor {
     pub fn begin(&mut self, id: u32, fault: ConnectionFault) {
         if id == OBSERVER_ID {
             self.calls.restart();
-            self.connections.values_mut().for_each(|it| it.conversation.begin_observation());
+            self.connections.values_mut().for_each(Connection::begin_observation);
         }
         let (first_caller, count, hits, activity) = Default::default();
         let selection = Selection::new(fault.replies);

@@ -169,6 +169,8 @@ pub struct Call {
     pub may_write: bool,
     /// Whether one of its requests was sent before the reply to an earlier one had arrived.
     pub is_pipelined: bool,
+    /// The longest time between a reply and one of its requests on the same connection.
+    pub longest_pause_ms: u64,
     pub hits: BTreeMap<ConnectionEffect, u64>,
     /// The fingerprints of its requests and of its replies, since the observer last began.
     pub requests: BTreeSet<u64>,

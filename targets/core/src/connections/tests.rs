@@ -163,6 +163,19 @@ fn a_request_is_pipelined_if_it_does_not_acknowledge_the_previous_reply() {
 }
 
 #[test]
+fn the_pause_before_a_request_is_measured_from_the_latest_reply() {
+    let (request, reply) = (INCREMENT.len(), NEW_VALUE.len());
+    let segments = [
+        (500, 0, 0, INCREMENT),
+        (530, 0, request, NEW_VALUE),
+        (610, request, reply, INCREMENT),
+        (611, reply, 2 * request, NEW_VALUE),
+        (612, 2 * request, 2 * reply, INCREMENT),
+    ];
+    assert_eq!(play_segments(None, &segments).1[0].longest_pause_ms, 80);
+}
+
+#[test]
 fn a_request_is_pipelined_if_it_shares_its_segment_with_an_earlier_one() {
     let (requests, length) = (INCREMENT.repeat(2), 2 * INCREMENT.len());
     let segments = [
@@ -238,7 +251,8 @@ fn each_protocol_has_its_names_and_its_steps() {
 fn segmentation_pipelining_and_concurrency_never_change_the_steps() {
     let (samples, stream) = (samples(), &mut Seed(1).stream("traffic"));
     let without_pipelines = |calls: Vec<Call>| {
-        Vec::from_iter(calls.into_iter().map(|it| Call { is_pipelined: false, ..it }))
+        let without_timing = |call| Call { is_pipelined: false, longest_pause_ms: 0, ..call };
+        Vec::from_iter(calls.into_iter().map(without_timing))
     };
     let in_turns = Vec::from_iter(samples.iter().map(Sample::in_turns));
     let expected = without_pipelines(observe(&in_turns, None, stream).0);

@@ -127,9 +127,9 @@ struct Attempt {
     /// If it holds a reply: the calls that share the timeout of its call.
     #[serde(default)]
     timeout_scope: Option<String>,
-    /// If it loses a reply: the form that its step takes on a link with pipelines.
+    /// Whether it loses a reply that may belong to a pipeline. HTTP has none in practice.
     #[serde(default)]
-    pipeline_step: Option<String>,
+    may_hit_pipeline: bool,
     /// How the test has ended in its last try.
     #[serde(default)]
     outcome: TestOutcome,

@@ -1,22 +1,24 @@
 //! Finds the calls that are sent in pipelines, and adapts their steps. Pure.
 //!
 //! A quick server answers each request of a pipeline before the next one arrives, so the packets
-//! look as if the caller had waited. In the *delayed run*, requests take longer to arrive, and only
-//! those of a pipeline overlap.
+//! look as if the caller had waited. In the *delayed run*, requests take longer to arrive than the
+//! caller pauses between them, and only those of a pipeline overlap.
 
-use super::{Exploration, State};
+use super::{Attempt, Exploration, State};
 use crate::analysis::observation::Observation;
 use crate::space::calls::{delay_of_requests, describe, is_http};
-use checkers_core::service::calls::Calls;
+use checkers_core::service::calls::{Call, Calls};
 use checkers_core::service::exploration::TestEnd;
-use nemesis::scenario::Roster;
+use nemesis::scenario::{AFTER_PIPELINE, Roster};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 
-/// Longer than the pause between two requests of a pipeline on a busy machine.
-const DELAY_MS: u32 = 50;
-/// With more requests, the delays would add up to more than a minute.
-const REQUESTS_MAX: u64 = 1200;
+/// How much longer than in the baselines a caller may pause on a busy machine.
+const MARGIN_MS: u32 = 50;
+/// A step delivers the rest of a pipeline only for this time plus the margin.
+const PAUSE_MAX_MS: u64 = 100;
+/// The sum of the delays, if no requests overlap.
+const TOTAL_DELAY_MAX_MS: u64 = 60_000;
 const LOSS_OF_ALL_REPLIES: &str = "the loss of all replies to a pipeline";
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
@@ -24,6 +26,7 @@ const LOSS_OF_ALL_REPLIES: &str = "the loss of all replies to a pipeline";
 pub(super) struct Pipelines {
     /// The scenario of the delayed run, if one is needed.
     scenario: Option<String>,
+    delay_ms: u32,
     pub(super) has_begun: bool,
     /// Otherwise it may have ended before some of its pipelines.
     has_test_passed: bool,
@@ -48,31 +51,53 @@ impl Pipelines {
     }
 }
 
+impl Attempt {
+    /// The text of its step before any pipeline was known.
+    pub(super) fn step_as_planned(&self) -> String {
+        self.step.trim_end_matches(AFTER_PIPELINE).to_owned()
+    }
+}
+
 impl Exploration {
-    /// Delays the links on which a step loses the reply to a write.
+    /// Delays the links that carry writes, if a step loses one of their replies.
     pub(super) fn plan_delayed_run(&mut self, baselines: &[Calls; 2], roster: &Roster) {
-        let losses = self.attempts.iter().filter(|it| it.pipeline_step.is_some());
+        let losses = self.attempts.iter().filter(|it| it.may_hit_pipeline);
         let losses = BTreeSet::from_iter(losses.map(|it| &it.call));
         let calls = baselines.iter().flat_map(|it| &it.calls);
-        let writes = calls.filter(|it| !it.is_read && losses.contains(&describe(it)));
-        let steps = writes.filter_map(|call| delay_of_requests(call, DELAY_MS, roster));
+        let hit_calls = calls.clone().filter(|it| losses.contains(&describe(it)));
+        let links = BTreeSet::from_iter(hit_calls.map(link_of));
+        let writes = calls.filter(|it| is_pipelinable_write(it) && links.contains(&link_of(it)));
+
+        let pause_ms = |call: &Call| call.longest_pause_ms.unwrap_or(0);
+        if let Some(late) = writes.clone().find(|it| pause_ms(it) > PAUSE_MAX_MS) {
+            self.untested.push(format!(
+                "{LOSS_OF_ALL_REPLIES} with a pause of more than {PAUSE_MAX_MS} ms, which {} may \
+                 be part of",
+                describe(late)
+            ));
+        }
+        let covered_pauses = writes.clone().map(pause_ms).filter(|it| *it <= PAUSE_MAX_MS);
+        let delay_ms = MARGIN_MS + covered_pauses.max().unwrap_or(0) as u32;
+
+        let steps = writes.filter_map(|call| delay_of_requests(call, delay_ms, roster));
         let steps = BTreeSet::from_iter(steps.map(|it| it.print(roster)));
         let requests: u64 = baselines[0].calls.iter().map(|it| it.count).sum();
-        if requests <= REQUESTS_MAX {
+        if requests * u64::from(delay_ms) <= TOTAL_DELAY_MAX_MS {
             self.pipelines.scenario = steps.into_iter().reduce(|all, it| format!("{all}; {it}"));
+            self.pipelines.delay_ms = delay_ms;
         } else if !steps.is_empty() {
             self.untested.push(format!(
-                "{LOSS_OF_ALL_REPLIES}, because pipelines are only looked for in a test with at \
-                 most {REQUESTS_MAX} requests"
+                "{LOSS_OF_ALL_REPLIES}, because looking for pipelines among {requests} requests \
+                 would take more than a minute"
             ));
         }
     }
 
     pub(super) fn end_delayed_run(&mut self, observed: &Observation) {
         let calls = self.name_calls(&observed.calls.clone().unwrap_or_default()).calls;
-        let pipelined = calls.iter().filter(|it| it.is_pipelined && !it.is_read && !is_http(it));
-        let links = BTreeSet::from_iter(pipelined.map(|it| (&it.caller, &it.server)));
-        let on_links = calls.iter().filter(|it| links.contains(&(&it.caller, &it.server)));
+        let pipelined = calls.iter().filter(|it| it.is_pipelined && is_pipelinable_write(it));
+        let links = BTreeSet::from_iter(pipelined.map(link_of));
+        let on_links = calls.iter().filter(|it| links.contains(&link_of(it)));
         self.pipelines.calls_on_links = on_links.map(describe).collect();
         self.delay_resets_of_pipelines();
         self.pipelines.has_test_passed =
@@ -82,32 +107,44 @@ impl Exploration {
     /// An immediate reset would race with the rest of a pipeline, so the result of a step would
     /// differ from run to run.
     pub(super) fn delay_resets_of_pipelines(&mut self) {
-        let calls = &self.pipelines.calls_on_links;
-        for attempt in self.attempts.iter_mut().filter(|it| calls.contains(&it.call)) {
-            if let Some(step) = &attempt.pipeline_step {
-                attempt.step.clone_from(step);
+        for attempt in &mut self.attempts {
+            if attempt.may_hit_pipeline && self.pipelines.calls_on_links.contains(&attempt.call) {
+                attempt.step = attempt.step_as_planned() + AFTER_PIPELINE;
             }
         }
     }
 
     /// The steps of lost replies do not cover every case if there may be pipelines.
     pub(super) fn untested_pipelines(&self) -> Vec<String> {
-        let losses = self.attempts.iter().filter(|it| it.pipeline_step.is_some());
+        let losses = self.attempts.iter().filter(|it| it.may_hit_pipeline);
         let passed = losses.filter(|it| it.state == State::Passed);
         let passed = BTreeSet::from_iter(passed.map(|it| it.call.clone()));
-        let Pipelines { has_begun, has_test_passed, .. } = self.pipelines;
-        let of_run = (has_begun && !has_test_passed && !passed.is_empty()).then(|| {
-            format!(
-                "{LOSS_OF_ALL_REPLIES}, because the test has to pass with a delay of {DELAY_MS} ms \
+        let Pipelines { has_begun, has_test_passed, delay_ms, .. } = self.pipelines;
+        let mut untested = Vec::new();
+        if let Some(call) = passed.intersection(&self.pipelines.calls_on_links).next() {
+            untested.push(format!(
+                "an immediate reset after a lost reply to calls such as {call}, because their link \
+                 has pipelines"
+            ));
+            untested.push(format!(
+                "{LOSS_OF_ALL_REPLIES} whose first request has no step, or that takes more than \
+                 {PAUSE_MAX_MS} ms to send"
+            ));
+        }
+        if has_begun && !has_test_passed && !passed.is_empty() {
+            untested.push(format!(
+                "{LOSS_OF_ALL_REPLIES}, because the test has to pass with a delay of {delay_ms} ms \
                  for each request to show its pipelines; give it longer timeouts"
-            )
-        });
-        let of_links = passed.intersection(&self.pipelines.calls_on_links).next().map(|call| {
-            format!(
-                "{LOSS_OF_ALL_REPLIES}, and an immediate reset, on the link of calls such as \
-                 {call}: a step may lose only the later replies, and its reset takes about 200 ms"
-            )
-        });
-        of_links.into_iter().chain(of_run).collect()
+            ));
+        }
+        untested
     }
+}
+
+fn link_of(call: &Call) -> (&str, &str) {
+    (&call.caller, &call.server)
+}
+
+fn is_pipelinable_write(call: &Call) -> bool {
+    !call.is_read && !is_http(call)
 }

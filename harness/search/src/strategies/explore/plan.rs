@@ -146,7 +146,7 @@ impl Exploration {
     /// Adds the steps that are not planned yet.
     pub(super) fn plan_attempts(&mut self, calls: &Calls, case: &TestCase, explorer: &Explorer) {
         let (roster, is_from_baseline) = (case.roster(), self.attempts.is_empty());
-        let planned = BTreeSet::from_iter(self.attempts.iter().map(|it| it.step.clone()));
+        let planned = BTreeSet::from_iter(self.attempts.iter().map(Attempt::step_as_planned));
         let mut new = Vec::new();
         for call in calls.calls.iter().filter(|it| it.distinct_requests + it.distinct_replies > 0) {
             let (name, caller) = (calls::describe(call), Caller::of(call, calls));
@@ -183,14 +183,13 @@ impl Exploration {
             let is_commit = is_of_mock || call.name.starts_with("COMMIT");
             let rank =
                 (call.is_read, !is_commit, call.distinct_replies == 0, caller == Caller::Test);
-            let steps = steps.into_iter().filter(|step| {
-                [&step.text].into_iter().chain(&step.pipeline_step).all(|it| !planned.contains(it))
-            });
+            let steps = steps.into_iter().filter(|it| !planned.contains(&it.text));
             let attempt = |step: Step| Attempt {
                 step: step.text,
                 timeout_scope: (step.effect == ConnectionEffect::HoldReply)
                     .then(|| steps::timeout_scope(call)),
-                pipeline_step: step.pipeline_step,
+                may_hit_pipeline: step.effect == ConnectionEffect::DropReply
+                    && !calls::is_http(call),
                 outcome: TestOutcome::default(),
                 had_new_fixtures: false,
                 effects_until_line: None,

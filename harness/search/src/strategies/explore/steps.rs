@@ -1,6 +1,6 @@
 //! The steps of an exploration: each fault for each distinct call of the baseline. Pure.
 
-use crate::space::calls::{describe, effects_on, is_http, loss_after_pipeline, step_at};
+use crate::space::calls::{describe, effects_on, is_http, step_at};
 use checkers_core::service::calls::{CLIENTS, Call, Calls};
 use nemesis::registry::{self, FaultSelection};
 use nemesis::scenario::Roster;
@@ -32,8 +32,6 @@ pub(super) struct Step {
     /// The number of the call's variant that it hits.
     pub(super) variant: u32,
     pub(super) text: String,
-    /// The form that a lost reply takes if its link has pipelines. HTTP has none in practice.
-    pub(super) pipeline_step: Option<String>,
 }
 
 /// The steps that the system file and `--faults` permit.
@@ -50,15 +48,7 @@ pub(super) fn of_call(call: &Call, roster: &Roster, faults: &FaultSelection) -> 
             if let Some(step) = step_at(call, effect, Replies::Nth(number), roster)
                 && step.equivalent_fault(roster).is_some_and(is_selected)
             {
-                let pipeline_step = (effect == ConnectionEffect::DropReply && !is_http(call))
-                    .then(|| Some(loss_after_pipeline(call, number, roster)?.print(roster)))
-                    .flatten();
-                steps.push(Step {
-                    effect,
-                    variant: number,
-                    text: step.print(roster),
-                    pipeline_step,
-                });
+                steps.push(Step { effect, variant: number, text: step.print(roster) });
             }
         }
     }

@@ -50,6 +50,7 @@ pub(super) fn split_by_tokens(mut calls: Calls, tokens: &[FixedToken]) -> Calls 
             distinct_replies: whole.distinct_replies_to(*token).unwrap_or(0),
             is_read: whole.is_read,
             is_pipelined: whole.is_pipelined,
+            longest_pause_ms: whole.longest_pause_ms,
             ..Call::default()
         };
         calls.calls.push(part);
@@ -103,6 +104,7 @@ pub(super) fn generalize(calls: &Calls, patterns: &[Call]) -> Calls {
                 known.distinct_replies += call.distinct_replies;
                 known.is_read &= call.is_read;
                 known.is_pipelined |= call.is_pipelined;
+                known.longest_pause_ms = known.longest_pause_ms.max(call.longest_pause_ms);
                 known.tokens.extend(&call.tokens);
                 known.tokens_of_repetitions.extend_from_slice(&call.tokens_of_repetitions);
             }
