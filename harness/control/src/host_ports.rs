@@ -16,7 +16,7 @@ use std::path::Path;
 use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
 use tokio::io::BufReader;
-use tokio::net::{TcpListener, TcpStream, UnixListener};
+use tokio::net::{TcpListener, UnixListener};
 use tokio::task::JoinHandle;
 use tokio::time::sleep;
 
@@ -68,9 +68,7 @@ pub fn relay() -> io::Result<()> {
 
 async fn serve(mut connection: Connection) -> io::Result<()> {
     if let RelayRequest::Connect(address) = connection.receive().await? {
-        let mut stream = TcpStream::connect(address).await?;
-        stream.set_nodelay(true)?;
-        return tokio::io::copy_bidirectional(&mut connection.0, &mut stream).await.map(drop);
+        return connection.forward_to(address).await;
     }
     loop {
         let (counts, scanned) = (socket_counts(), Instant::now());

@@ -17,6 +17,7 @@ mod forwarding;
 mod holding;
 pub mod host_ports;
 pub mod supervisor;
+mod tunnel;
 mod variables;
 
 use nix::unistd::chown;

@@ -155,10 +155,7 @@ impl Server<'_> {
                 // Meanwhile, its address may belong to another container.
                 let (_, status) = self.nemesis.take_steps(Scenario::default()).await;
                 status.states.get(index).filter(|state| **state != "down")?;
-                let mut stream =
-                    tokio::net::TcpStream::connect((node.host, node.port?)).await.ok()?;
-                stream.set_nodelay(true).ok()?;
-                tokio::io::copy_bidirectional(&mut connection.0, &mut stream).await.ok()?;
+                connection.forward_to((node.host, node.port?).into()).await.ok()?;
             }
             Request::Do { steps, test, result, sequential_caller } => {
                 let begin = |name| {
