@@ -39,7 +39,7 @@ pub(super) enum Place {
     Load(LoadPair),
     /// The witness is that of the step's anchor, if it has one.
     Event(Box<Witness>, Box<EventStep>),
-    Call(Call, ConnectionEffect, Option<Configuration>),
+    Call(Box<Call>, ConnectionEffect, Option<Configuration>),
 }
 
 /// The order of the list: broad before deep.
@@ -174,7 +174,7 @@ pub(super) fn at_call(
     let effects =
         BTreeMap::from_iter(calls::effects_on(call).map(|it| (name_of_connection_fault(it), it)));
     let point = |(fault, effect)| {
-        (name_at_call(call, fault), Place::Call(call.clone(), effect, configuration))
+        (name_at_call(call, fault), Place::Call(Box::new(call.clone()), effect, configuration))
     };
     effects.into_iter().filter(|it| profile.allows(it.0)).map(point).collect()
 }
