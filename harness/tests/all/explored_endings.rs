@@ -294,7 +294,9 @@ def test():
 def test(stock):
     assert min(timeit.repeat(lambda: call('PING'), number=1, repeat=20)) < 0.05
     stock.reserve(new_item())";
-    project.explore("none", flags, impatient, (0, &["has to pass with a delay of"]));
+    project.explore("none", flags, impatient, (0, &["give it longer timeouts"]));
+    let gives_up_silently = impatient.replace("assert min", "if min").replace("0.05\n   ", "0.05:");
+    project.explore("none", flags, &gives_up_silently, (0, &["give it longer timeouts"]));
     let busy = "def test(stock):
     for _ in range(1200): call('GET', 'cart')
     stock.reserve(new_item())";
@@ -324,6 +326,21 @@ def test():
     project.explore("none", &format!("{flags} --known known.toml"), test, (0, &["still occurs"]));
     // The delayed run has to outlast this pause.
     project.explore("none", flags, &test.replace("0.005", "0.06"), (1, &["effect 2 times", step]));
+}
+
+#[test]
+fn a_finding_of_the_delayed_run_stays_known_if_the_delay_changes() {
+    let Some(project) = Project::new() else { return };
+    let test = "import timeit
+def test(stock):
+    stock.reserve(item := new_item())
+    if min(timeit.repeat(lambda: call('PING'), number=1, repeat=20)) >= 0.05: stock.reserve(item)";
+    let flags = "--faults lost-replies --calls RPUSH";
+    let text = project.explore("none", flags, test, (1, &["delay clients to db by "]));
+    let file = text.split_once("tribunal verify ").unwrap().1.lines().next().unwrap();
+    let finding = std::fs::read_to_string(project.0.path().join(file)).unwrap();
+    project.write("known.toml", &finding.replace("to db by ", "to db by 1"));
+    project.explore("none", &format!("{flags} --known known.toml"), test, (0, &["still occurs"]));
 }
 
 #[test]

@@ -131,10 +131,15 @@ pub struct Finding {
     pub damage: Vec<String>,
 }
 
-/// The step that identifies the finding of an exploration. A lost reply stays the same step if its
-/// link gains or loses a pipeline.
+/// The step that identifies the finding of an exploration, without the parts that depend on timing:
+/// whether a lost reply waits for a pipeline, and the length of the delay that looks for pipelines.
 pub(super) fn explored_step(scenario: &[String]) -> String {
-    scenario.join("; ").trim_end_matches(nemesis::scenario::AFTER_PIPELINE).to_owned()
+    let text = scenario.join("; ");
+    let steps = text.split("; ").map(|step| match step.split_once(" by ") {
+        Some((link, _length)) if link.starts_with("delay ") => link,
+        _ => step.trim_end_matches(nemesis::scenario::AFTER_PIPELINE),
+    });
+    Vec::from_iter(steps).join("; ")
 }
 
 impl Finding {

@@ -11,7 +11,7 @@ use checkers_core::service::calls::{Call, Calls};
 use checkers_core::service::exploration::TestEnd;
 use nemesis::scenario::{AFTER_PIPELINE, Roster};
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// How much longer than in the baselines a caller may pause on a busy machine.
 const MARGIN_MS: u32 = 50;
@@ -28,8 +28,10 @@ pub(super) struct Pipelines {
     scenario: Option<String>,
     delay_ms: u32,
     pub(super) has_begun: bool,
-    /// Otherwise it may have ended before some of its pipelines.
-    has_test_passed: bool,
+    /// The writes of both baselines, each with the number of its distinct requests.
+    expected_writes: BTreeMap<String, usize>,
+    /// Whether the test has passed and sent these writes. Otherwise it may have left out a pipeline.
+    is_complete: bool,
     /// The calls on the links on which a write was sent before the reply to an earlier request.
     calls_on_links: BTreeSet<String>,
 }
@@ -85,6 +87,12 @@ impl Exploration {
         if requests * u64::from(delay_ms) <= TOTAL_DELAY_MAX_MS {
             self.pipelines.scenario = steps.into_iter().reduce(|all, it| format!("{all}; {it}"));
             self.pipelines.delay_ms = delay_ms;
+            let [first, second] = baselines.each_ref().map(writes_of);
+            let in_both = first.into_iter().filter_map(|(call, requests)| {
+                let fewest_requests = requests.min(*second.get(&call)?);
+                Some((call, fewest_requests))
+            });
+            self.pipelines.expected_writes = in_both.collect();
         } else if !steps.is_empty() {
             self.untested.push(format!(
                 "{LOSS_OF_ALL_REPLIES}, because looking for pipelines among {requests} requests \
@@ -94,14 +102,17 @@ impl Exploration {
     }
 
     pub(super) fn end_delayed_run(&mut self, observed: &Observation) {
-        let calls = self.name_calls(&observed.calls.clone().unwrap_or_default()).calls;
+        let named = self.name_calls(&observed.calls.clone().unwrap_or_default());
+        let (calls, writes) = (&named.calls, writes_of(&named));
         let pipelined = calls.iter().filter(|it| it.is_pipelined && is_pipelinable_write(it));
         let links = BTreeSet::from_iter(pipelined.map(link_of));
         let on_links = calls.iter().filter(|it| links.contains(&link_of(it)));
         self.pipelines.calls_on_links = on_links.map(describe).collect();
         self.delay_resets_of_pipelines();
-        self.pipelines.has_test_passed =
-            observed.attempt.as_ref().is_some_and(|it| it.test.end == TestEnd::Passed);
+        // An application may swallow a timeout, so a pass alone does not show that all was sent.
+        let was_sent = |(call, requests)| writes.get(call) >= Some(requests);
+        self.pipelines.is_complete = self.pipelines.expected_writes.iter().all(was_sent)
+            && observed.attempt.as_ref().is_some_and(|it| it.test.end == TestEnd::Passed);
     }
 
     /// An immediate reset would race with the rest of a pipeline, so the result of a step would
@@ -119,7 +130,7 @@ impl Exploration {
         let losses = self.attempts.iter().filter(|it| it.may_hit_pipeline);
         let passed = losses.filter(|it| it.state == State::Passed);
         let passed = BTreeSet::from_iter(passed.map(|it| it.call.clone()));
-        let Pipelines { has_begun, has_test_passed, delay_ms, .. } = self.pipelines;
+        let Pipelines { has_begun, is_complete, delay_ms, .. } = self.pipelines;
         let mut untested = Vec::new();
         if let Some(call) = passed.intersection(&self.pipelines.calls_on_links).next() {
             untested.push(format!(
@@ -131,10 +142,10 @@ impl Exploration {
                  {PAUSE_MAX_MS} ms to send"
             ));
         }
-        if has_begun && !has_test_passed && !passed.is_empty() {
+        if has_begun && !is_complete && !passed.is_empty() {
             untested.push(format!(
-                "{LOSS_OF_ALL_REPLIES}, because the test has to pass with a delay of {delay_ms} ms \
-                 for each request to show its pipelines; give it longer timeouts"
+                "{LOSS_OF_ALL_REPLIES}, because the test failed or left out a write when each \
+                 request was delayed by {delay_ms} ms to look for pipelines; give it longer timeouts"
             ));
         }
         untested
@@ -143,6 +154,12 @@ impl Exploration {
 
 fn link_of(call: &Call) -> (&str, &str) {
     (&call.caller, &call.server)
+}
+
+/// The writes that a run has sent, each with the number of its distinct requests.
+fn writes_of(run: &Calls) -> BTreeMap<String, usize> {
+    let writes = run.calls.iter().filter(|it| it.count > 0 && is_pipelinable_write(it));
+    writes.map(|it| (describe(it), it.distinct_requests)).collect()
 }
 
 fn is_pipelinable_write(call: &Call) -> bool {
