@@ -152,8 +152,10 @@ impl Connection {
         Some(match event {
             Event::Push(request) => begin(request, Some(Outcome::Data)),
             Event::Request(number, request) => {
-                let exchange = begin(request, None);
+                let mut exchange = begin(request, None);
                 self.unanswered.retain(|it| it.0 != number);
+                // Requests in one segment count too, since a relay may have joined them by chance.
+                exchange.is_pipelined |= !self.unanswered.is_empty();
                 self.unanswered.truncate(UNANSWERED_MAX);
                 self.unanswered.push_front((number, exchange.clone()));
                 exchange
@@ -166,10 +168,6 @@ impl Connection {
             Event::Reply(number, outcome) => {
                 let position = self.unanswered.iter().rposition(|it| it.0 == number)?;
                 let answered = self.unanswered.remove(position)?.1;
-                // Requests in one segment count too, since a relay may have joined them by chance.
-                for (_, later) in self.unanswered.range_mut(..position) {
-                    later.is_pipelined = true;
-                }
                 self.is_in_pipeline = self.caller_segments > answered.segment_number;
                 (self.reply_end, self.last_reply_ns) = (self.next_sequences[1], Some(request_ns));
                 Exchange { reply: Some(outcome), is_new: false, ..answered }

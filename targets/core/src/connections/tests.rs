@@ -176,6 +176,22 @@ fn the_pause_before_a_request_is_measured_from_the_latest_reply() {
 }
 
 #[test]
+fn a_request_is_pipelined_even_if_its_caller_leaves_before_its_reply() {
+    let length = INCREMENT.len();
+    let segments = [(0, 0, 0, INCREMENT), (1, length, 0, INCREMENT), (2, 0, length, NEW_VALUE)];
+    assert!(play_segments(None, &segments).1[0].is_pipelined);
+}
+
+#[test]
+fn no_handshake_of_a_protocol_makes_later_requests_look_pipelined() {
+    let in_turns = Vec::from_iter(samples().iter().map(Sample::in_turns));
+    let calls = observe(&in_turns, None, &mut Seed(1).stream("traffic")).0;
+    let pipelined = calls.iter().filter(|it| it.is_pipelined).map(|it| it.name.as_str());
+    // The samples send Redis transactions in one piece, and AMQP messages before their confirms.
+    assert_eq!(Vec::from_iter(pipelined), ["EXEC", "INCR", "basic.publish"]);
+}
+
+#[test]
 fn a_request_is_pipelined_if_it_shares_its_segment_with_an_earlier_one() {
     let (requests, length) = (INCREMENT.repeat(2), 2 * INCREMENT.len());
     let segments = [
