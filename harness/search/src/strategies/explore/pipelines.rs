@@ -30,7 +30,7 @@ pub(super) struct Pipelines {
     pub(super) has_begun: bool,
     /// The writes of both baselines, each with the number of its distinct requests.
     expected_writes: BTreeMap<String, usize>,
-    /// Whether the test has passed and sent these writes. Otherwise it may have left out a pipeline.
+    /// Whether the test has passed and sent these writes. Otherwise a pipeline may be missing.
     is_complete: bool,
     /// The calls on the links on which a write was sent before the reply to an earlier request.
     calls_on_links: BTreeSet<String>,
