@@ -3,11 +3,12 @@
 //! A second instance of the system, the shadow, gets a copy of the updates, with some left out or
 //! repeated. Requests then go to it, so the sabotage needs no knowledge of what they mean.
 
+use checkers_core::history::model::adapter::errors::ErrorKind;
 use checkers_core::history::trace::Trace;
 use checkers_core::history::{Datum, Op, Outcome};
 use serde_json::{Value, json};
 use std::cell::Cell;
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 use targets_core::environment::{
     Capabilities, Environment, EnvironmentError, LinkCounters, LinkSeen, NodeNews, ProcessSeen,
@@ -193,8 +194,8 @@ struct State {
     /// The functions in the order of their first success, and the first key that was updated.
     functions: Vec<&'static str>,
     first_key: Option<i64>,
-    /// The nodes that have acknowledged each kind of update before the kill.
-    updaters: BTreeMap<&'static str, BTreeSet<NodeId>>,
+    /// For each kind of update, and each node: its successes and its attempts before the kill.
+    updaters: BTreeMap<&'static str, BTreeMap<NodeId, (u32, u32)>>,
     running: BTreeMap<u32, (NodeId, Op)>,
     answered: VecDeque<Completion>,
     /// No bundled system has revisions, so these are the changes of the system and of its shadow.
@@ -273,6 +274,27 @@ impl World {
         }
     }
 
+    /// Contention is no refusal, so such an attempt does not count.
+    fn count_early_update(&mut self, node: NodeId, op: &Op, outcome: &Outcome) {
+        use ErrorKind::{Conflict, Mismatch};
+        let is_contended = matches!(outcome, Outcome::Fail(error)
+            if matches!(ErrorKind::of(error), Conflict | Mismatch));
+        let is_update = self.is_update(op) && self.of.workload.functions.contains(&op.f);
+        if self.state.victim.is_none() && is_update && !is_contended {
+            let (successes, attempts) =
+                self.state.updaters.entry(op.f).or_default().entry(node).or_default();
+            *successes += u32::from(matches!(outcome, Outcome::Ok(_)));
+            *attempts += 1;
+        }
+    }
+
+    /// A node that has refused more than a quarter of its attempts may be a shard or a standby.
+    fn has_every_node_served_an_update(&self) -> bool {
+        let serves = |(successes, attempts): &&(u32, u32)| 4 * successes >= 3 * attempts;
+        let mut servers = self.state.updaters.values().map(|it| it.values().filter(serves).count());
+        self.state.victim.is_some() && servers.any(|it| it == usize::from(self.world.nodes()))
+    }
+
     /// Sees an operation that the correct system has acknowledged.
     fn observe(&mut self, client: u32, node: NodeId, op: &Op, result: &Datum) {
         // In the shadow, this dequeue could take the element that the sabotage has left over.
@@ -293,7 +315,6 @@ impl World {
             }
             if is_update {
                 self.state.first_key = self.state.first_key.or(op.key);
-                self.state.updaters.entry(op.f).or_default().insert(node);
             }
         }
         let is_affected = is_update && self.state.operations <= AFFECTED_OPERATIONS;
@@ -306,6 +327,11 @@ impl World {
             }
             Sabotage::Forgets => (usize::from(!is_affected), is_affected),
             Sabotage::Repeats => (1 + usize::from(is_affected), is_affected),
+            // A read shows what was written under a lock, and not who holds it. A later write may
+            // be a probe, which follows the final reads.
+            Sabotage::Freezes if self.of.workload.interface == Interface::Lock => {
+                (0, op.f == "write" && self.state.victim.is_none())
+            }
             Sabotage::Freezes => (0, self.is_update(op)),
             Sabotage::StopsDelivering => {
                 let is_watched = self.state.subscriptions.values().any(|it| it.key == op.key);
@@ -316,11 +342,8 @@ impl World {
             Sabotage::FailsHalf => (0, self.state.baseline >= COMPARABLE_OPERATIONS),
             Sabotage::Mismatches => (0, self.state.functions.contains(&"cas")),
             Sabotage::RefusesSomeKeys => (0, self.state.first_key.is_some()),
-            // Otherwise a node that nobody had asked takes its place.
-            Sabotage::BecomesReadOnly => (
-                0,
-                self.state.updaters.values().any(|it| it.len() == usize::from(self.world.nodes())),
-            ),
+            // Otherwise another node takes its place, as a standby would.
+            Sabotage::BecomesReadOnly => (0, self.has_every_node_served_an_update()),
             _ => (0, true),
         };
         HAS_STRUCK.set(HAS_STRUCK.get() || strikes);
@@ -358,9 +381,11 @@ impl Simulation for World {
         let advanced = answered.map_or_else(|| self.world.advance(until_ns), Advanced::Completed);
         if let Advanced::Completed(Completion { client, outcome }) = &advanced
             && let Some((node, op)) = self.state.running.remove(client)
-            && let Outcome::Ok(result) = outcome
         {
-            self.observe(*client, node, &op, result);
+            self.count_early_update(node, &op, outcome);
+            if let Outcome::Ok(result) = outcome {
+                self.observe(*client, node, &op, result);
+            }
         }
         advanced
     }
