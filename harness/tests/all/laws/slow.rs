@@ -342,9 +342,10 @@ fn a_server_is_known_by_its_port_although_its_command_line_changes() {
 
 #[test]
 fn a_helper_that_keeps_timing_out_is_no_crash_loop_with_or_without_sockets() {
+    // A helper has to outlast its node's start and the baseline, also on a busy machine.
     const POLL: &str = "import socket, sys, time\n\
         client = socket.socket(type=socket.SOCK_DGRAM)\nclient.connect((sys.argv[1], 9))\n\
-        time.sleep(3)\nsys.exit(28)";
+        time.sleep(6)\nsys.exit(28)";
     for (on, helper) in [
         (ON, "python3 -S poll.py $4"),
         ("--on=local", "python3 -S poll.py $4"),
