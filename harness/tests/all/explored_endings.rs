@@ -236,6 +236,45 @@ def test(stock): asyncio.run(main(stock))";
 }
 
 #[test]
+fn a_statement_lasts_until_its_future_is_done() {
+    let Some(project) = Project::new() else { return };
+    let helpers = "import time
+from concurrent.futures import ThreadPoolExecutor
+def reserve_later(stock): time.sleep(0.2); return stock.try_reserve(new_item())
+def start(*call): return ThreadPoolExecutor().submit(*call)";
+    let in_threads = "def test(stock):
+    futures = [start(reserve_later, stock) for _ in range(1)]
+    time.sleep(1)
+    assert all(it.result() for it in futures)";
+    let in_task = "async def main(stock):
+    task = asyncio.create_task(asyncio.to_thread(reserve_later, stock))
+    await asyncio.wait([task])
+    assert task.result()
+def test(stock): asyncio.run(main(stock))";
+    for test in [in_threads, in_task].map(|it| format!("{helpers}\n{it}")) {
+        project.explore("none", LOST_WRITE, &test, (0, &["NOT TESTED: lost writes after 1 step"]));
+        project.explore("swallow", LOST_WRITE, &test, (1, &["an effect was lost"]));
+    }
+    let earlier_future = "future = start(time.sleep, 0.1)
+    future.result(); time.sleep(0.1)
+    stock.reserve(new_item())
+    assert future.done() and not stock.has_lost_connection";
+    let later_future = "reserve_later(stock)
+    future = start(lambda: time.sleep(0.1) or stock.has_lost_connection)
+    assert not future.result()";
+    let other_state = "future = start(reserve_later, stock)
+    future.result()
+    assert not stock.has_lost_connection";
+    let further_call = "future = start(stock.reserve, item := new_item())
+    time.sleep(0.5)
+    assert future.done() and stock.has(item)";
+    for body in [earlier_future, later_future, other_state, further_call] {
+        let test = format!("{helpers}\ndef test(stock):\n    {body}");
+        project.explore("swallow", LOST_WRITE, &test, (2, &["an effect is missing"]));
+    }
+}
+
+#[test]
 fn an_error_that_may_come_from_a_waiting_check_is_listed_as_not_tested() {
     let Some(project) = Project::new() else { return };
     let in_thread = "import queue, threading
