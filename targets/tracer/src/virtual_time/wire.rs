@@ -20,6 +20,7 @@ pub const ASSERTIONS: (&str, [&str; 2]) = (
 );
 
 /// The most that a program may write to its standard output between two waits.
+#[cfg(target_arch = "x86_64")]
 pub(super) const OUTPUT_BYTES_MAX: usize = 64 << 20;
 
 /// A process to start.
@@ -245,6 +246,7 @@ pub(crate) enum MachineError {
     Lost(String),
 }
 
+#[cfg(target_arch = "x86_64")]
 impl MachineError {
     pub(super) fn refused<E: ToString>(what: &'static str) -> impl Fn(E) -> Self {
         move |error| Self::Refused { what: what.to_owned(), reason: error.to_string() }
