@@ -41,6 +41,16 @@ pub(super) async fn run_phases(
     run.heal_and_audit(first).await.is_ok()
 }
 
+/// Whether faults were left unhealed only for nodes that have answered since.
+fn have_slow_nodes_returned(history: &History) -> bool {
+    let mut undos = history.model().faults.iter().filter_map(|it| it.failed_undo()).peekable();
+    undos.peek().is_some()
+        && undos.all(|undo| {
+            let has_answered = |node: &String| history.last_success_on(node) > Some(undo.at.index);
+            !undo.not_serving.is_empty() && undo.not_serving.iter().all(has_answered)
+        })
+}
+
 /// The history shows where a run was cut short by the phase that it lacks.
 struct CutShort;
 
@@ -129,6 +139,11 @@ impl<D: PhaseDriver> Run<'_, D> {
         self.scheduler().begin_final_reads();
         self.driver.operate().await;
         self.read_every_node(&mut rounds, Phase::FinalReads).await;
+        // Recovery is only checked once every fault has ended, so a slow node must not keep one
+        // open. Simulated runs of earlier releases have to replay unchanged.
+        if !self.case.is_simulated() && have_slow_nodes_returned(self.history()) {
+            self.driver.heal().await;
+        }
         if let Some(views) = self.views.take() {
             self.driver.show_progress("views");
             let summary = views.run(self.driver).await;
