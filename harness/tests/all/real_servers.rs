@@ -123,8 +123,12 @@ fn a_node_that_returns_after_its_deadline_has_its_recovery_checked() {
     let redis = Descriptions::of("redis");
     redis.edit("always.toml", "\nredis-server --bind", "\nsh delay.sh {data} redis-server --bind");
     // The heal waits 20 s for the node, and the final reads 30 s more.
-    for (seconds, code, part) in [(24, 0, "progress, recovery"), (600, 1, "did not become ready again")] {
-        let script = format!("mkdir $1/started || sleep {seconds}; shift; exec \"$@\"");
+    for (restart, code, part) in [
+        ("sleep 24", 0, "progress, recovery"),
+        ("sleep 24; set -- \"$@\" --min-replicas-to-write 1", 2, "should serve `write`"),
+        ("sleep 600", 1, "did not become ready again"),
+    ] {
+        let script = format!("mkdir $1/started || {{ {restart}; }}; shift; exec \"$@\"");
         redis.write("delay.sh", &script);
         let text = redis.expect(code, "always.toml", "--faults kill --rate 100 --time 4s");
         assert!(text.contains(part), "{text}");
