@@ -274,32 +274,6 @@ class _LineTimes:
         self.raised_ns: int | None = None
 
 
-def _is_pending_future(value: Any) -> bool:
-    modules = map(sys.modules.get, ("asyncio", "concurrent.futures"))
-    future_types = tuple(getattr(it, "Future", ()) for it in modules)
-    return issubclass(type(value), future_types) and not value.done()
-
-
-class _FutureTimes:
-    """When the futures that one line has received were pending. It keeps none of them alive."""
-
-    def __init__(self, now_ns: Callable[[], int]) -> None:
-        self._now_ns = now_ns
-        self._began_ns = self._ended_ns = now_ns()
-        self._pending: set[int] = set()
-
-    def watch(self, future: Any) -> None:
-        self._pending.add(id(future))
-        future.add_done_callback(self._note_end)
-
-    def _note_end(self, future: object) -> None:
-        self._ended_ns = self._now_ns()
-        self._pending.discard(id(future))
-
-    def span_ns(self) -> tuple[int, int]:
-        return self._began_ns, sys.maxsize if self._pending else self._ended_ns
-
-
 class _ExploredTest:
     """Announces the body of the one test of this process, and repeats it when it is told to."""
 
@@ -316,7 +290,6 @@ class _ExploredTest:
         # For the frames of the test's file, in any thread, by the frame's id and the line.
         self._line_times: dict[tuple[int, int], _LineTimes] = {}
         self._current_lines: dict[int, _LineTimes] = {}
-        self._future_times: dict[int, _FutureTimes] = {}
         # By the ids of an exception and of its first frame: when the latest statement began before
         # it was raised, and in which thread it was raised.
         self._origins: dict[tuple[int, int], tuple[int, int]] = {}
@@ -445,7 +418,7 @@ class _ExploredTest:
             arguments = (self._body_lock, order["watch"]["milliseconds"] / 1000, _thread.get_ident())
             _thread.start_new_thread(self._watch, arguments)
         self._lines_reached_ns, self._line_times, self._current_lines = {}, {}, {}
-        self._future_times, self._origins, self._earlier_tracer = {}, {}, sys.gettrace()
+        self._origins, self._earlier_tracer = {}, sys.gettrace()
         self._earlier_thread_tracer = getattr(threading, "_trace_hook", None)
         threading.settrace(self._trace)
         sys.settrace(self._trace)
@@ -462,15 +435,7 @@ class _ExploredTest:
         elif event == "exception" and argument[2] is not None and argument[2].tb_next is None:
             origin = (self._statement_began_ns, _thread.get_ident())
             self._origins[id(argument[1]), id(frame)] = origin
-        elif event == "return":
-            self._watch_future(frame.f_back, argument)
         return self._trace_origins
-
-    def _watch_future(self, caller: FrameType | None, value: object) -> None:
-        """A library's own futures do not count, since they may last as long as its connection."""
-        if caller and caller.f_code.co_filename == self._path and _is_pending_future(value):
-            times = self._future_times.setdefault(caller.f_lineno, _FutureTimes(self._now_ns))
-            times.watch(value)
 
     def _trace(self, frame: FrameType, event: str, argument: Any) -> Any:
         """Notes when each statement begins and raises, which shows whether it got past a fault."""
@@ -481,8 +446,6 @@ class _ExploredTest:
             times = self._line_times.setdefault((id(frame), frame.f_lineno), _LineTimes(0))
             times.raised_ns = self._now_ns()
             self._trace_origins(frame, event, argument)
-        elif event == "return":
-            self._watch_future(frame.f_back, argument)
         elif event == "line":
             self._begin_line(frame)
             if frame.f_code is self._code:
@@ -514,8 +477,6 @@ class _ExploredTest:
             for lines in _source_lines(tree, *place, place is places[-1]):
                 spans = [self._line_times.get((id(place[0]), line)) for line in lines]
                 moments = [ns for it in spans if it for ns in (it.first_began_ns, it.ended_ns)]
-                futures = filter(None, map(self._future_times.get, lines))
-                moments += [ns for it in futures for ns in it.span_ns()]
                 times += [(min(moments), max(moments))] if moments else []
         return times if len(times) <= _SOURCES_MAX else []
 
