@@ -234,9 +234,19 @@ def _own_parts(statement: ast.AST) -> tuple[list[ast.expr], list[ast.expr]]:
     return [it for it in targets if it is not None], values
 
 
+def _holds_future(value: Any) -> bool:
+    modules = map(sys.modules.get, ("asyncio", "concurrent.futures"))
+    future_types = tuple(getattr(it, "Future", ()) for it in modules)
+    first = next(iter(value), None) if type(value) in (list, tuple, dict, set) else value
+    return issubclass(type(first), future_types)
+
+
 def _changed_variables(statement: ast.stmt, frame: FrameType) -> set[str]:
-    """Returns what a statement assigns, and the collection that it fills, as `append` does."""
-    changed = _variables(_own_parts(statement)[0])
+    """Returns what a statement assigns, the collection that it fills, and the futures it awaits."""
+    targets, values = _own_parts(statement)
+    changed = _variables(targets)
+    # A future that is merely pending during the fault may be a check of the test's own.
+    changed |= {it for it in _variables(values) if _holds_future(frame.f_locals.get(it))}
     if isinstance(statement, ast.Expr) and isinstance(statement.value, ast.Call):
         name = getattr(getattr(statement.value.func, "value", None), "id", "")
         if type(frame.f_locals.get(name)) in (list, dict, set):
@@ -268,10 +278,30 @@ def _source_lines(tree: ast.AST, frame: FrameType, line: int, includes_itself: b
 class _LineTimes:
     """When a line of one frame has run. It may run several times, as in a loop."""
 
-    def __init__(self, began_ns: int) -> None:
-        self.first_began_ns = self.began_ns = began_ns
-        self.ended_ns = sys.maxsize
+    def __init__(self) -> None:
+        self.began_ns = 0
         self.raised_ns: int | None = None
+        # One for each run: the line of a `with` or a loop does not run during its block.
+        self.spans_ns: list[tuple[int, int]] = []
+
+    def begin(self, now_ns: int) -> None:
+        self.began_ns = now_ns
+        if len(self.spans_ns) < _LINES_MAX:
+            self.spans_ns.append((now_ns, now_ns))
+        self.run_until(sys.maxsize)
+
+    def run_until(self, ended_ns: int) -> None:
+        self.spans_ns[-1] = (self.spans_ns[-1][0], ended_ns)
+
+
+def _join_spans(spans: list[tuple[int, int]]) -> list[tuple[int, int]]:
+    """Bounds their number. The shortest gaps are closed, since a call hardly fits into them."""
+    if len(spans) <= _SOURCES_MAX:
+        return spans
+    starts, ends = (sorted(it) for it in zip(*spans))
+    by_gap = sorted(range(1, len(spans)), key=lambda it: ends[it - 1] - starts[it])
+    cuts = [0, *sorted(by_gap[: _SOURCES_MAX - 1]), len(spans)]
+    return [(starts[first], ends[after - 1]) for first, after in zip(cuts, cuts[1:])]
 
 
 class _ExploredTest:
@@ -443,9 +473,14 @@ class _ExploredTest:
             return self._trace_origins(frame, event, argument)
         if event == "exception":
             # A generator of a fixture resumes in a line that began before the body.
-            times = self._line_times.setdefault((id(frame), frame.f_lineno), _LineTimes(0))
+            times = self._line_times.setdefault((id(frame), frame.f_lineno), _LineTimes())
             times.raised_ns = self._now_ns()
             self._trace_origins(frame, event, argument)
+        elif event == "call" and frame.f_trace is None:
+            # Unlike a coroutine that resumes, a new frame only shares the id of an earlier one.
+            self._current_lines.pop(id(frame), None)
+        elif event == "return" and id(frame) in self._current_lines:
+            self._current_lines[id(frame)].run_until(self._now_ns())
         elif event == "line":
             self._begin_line(frame)
             if frame.f_code is self._code:
@@ -459,10 +494,11 @@ class _ExploredTest:
 
     def _begin_line(self, frame: FrameType) -> None:
         now = self._statement_began_ns = self._now_ns()
-        times = self._line_times.setdefault((id(frame), frame.f_lineno), _LineTimes(now))
-        self._current_lines.get(id(frame), times).ended_ns = now
+        if id(frame) in self._current_lines:
+            self._current_lines[id(frame)].run_until(now)
+        times = self._line_times.setdefault((id(frame), frame.f_lineno), _LineTimes())
         self._current_lines[id(frame)] = times
-        times.began_ns, times.ended_ns = now, sys.maxsize
+        times.begin(now)
 
     def _source_times(self, places: list[tuple[FrameType, int]]) -> list[tuple[int, int]]:
         """Returns when the statements ran whose results have led to a failure at these places."""
@@ -472,13 +508,12 @@ class _ExploredTest:
             tree = ast.parse("".join(linecache.getlines(self._path)))
         except (SyntaxError, ValueError):
             return []
-        times = []
+        spans = []
         for place in places:
             for lines in _source_lines(tree, *place, place is places[-1]):
-                spans = [self._line_times.get((id(place[0]), line)) for line in lines]
-                moments = [ns for it in spans if it for ns in (it.first_began_ns, it.ended_ns)]
-                times += [(min(moments), max(moments))] if moments else []
-        return times if len(times) <= _SOURCES_MAX else []
+                times = [self._line_times.get((id(place[0]), line)) for line in lines]
+                spans += [span for it in times if it for span in it.spans_ns]
+        return _join_spans(spans)
 
     def _describe_failure(self, error: BaseException | None) -> dict[str, object]:
         if error is None:

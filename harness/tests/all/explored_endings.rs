@@ -236,41 +236,52 @@ def test(stock): asyncio.run(main(stock))";
 }
 
 #[test]
-fn a_statement_lasts_until_its_future_is_done() {
+fn only_the_statement_under_the_fault_excuses_an_assertion() {
     let Some(project) = Project::new() else { return };
-    let helpers = "import time
-from concurrent.futures import ThreadPoolExecutor
+    let test_with = |body: &str| {
+        format!(
+            "import contextlib, time
+from concurrent.futures import ThreadPoolExecutor, wait
+def check(stock): assert not stock.has_lost_connection
+def check_later(stock): time.sleep(0.5); return not stock.has_lost_connection
 def reserve_later(stock): time.sleep(0.2); return stock.try_reserve(new_item())
-def start(*call): return ThreadPoolExecutor().submit(*call)";
-    let in_threads = "def test(stock):
-    futures = [start(reserve_later, stock) for _ in range(1)]
-    time.sleep(1)
-    assert all(it.result() for it in futures)";
-    let in_task = "async def main(stock):
-    task = asyncio.create_task(asyncio.to_thread(reserve_later, stock))
-    await asyncio.wait([task])
-    assert task.result()
-def test(stock): asyncio.run(main(stock))";
-    for test in [in_threads, in_task].map(|it| format!("{helpers}\n{it}")) {
-        project.explore("none", LOST_WRITE, &test, (0, &["NOT TESTED: lost writes after 1 step"]));
-        project.explore("swallow", LOST_WRITE, &test, (1, &["an effect was lost"]));
-    }
-    let earlier_future = "future = start(time.sleep, 0.1)
-    future.result(); time.sleep(0.1)
+async def reserve_in_task(stock):
+    is_reserved = await asyncio.to_thread(reserve_later, stock)
+    assert is_reserved
+def test(stock):
+    {body}"
+        )
+    };
+    let in_context = "with contextlib.nullcontext(stock) as shop:
+        shop.reserve(new_item())
+        assert not shop.has_lost_connection";
+    let in_long_loop = "for index in range(300):
+        index == 150 and stock.reserve(new_item())
+        assert index < 299 or not stock.has_lost_connection";
+    let repeated_check = "check(stock)
     stock.reserve(new_item())
-    assert future.done() and not stock.has_lost_connection";
-    let later_future = "reserve_later(stock)
-    future = start(lambda: time.sleep(0.1) or stock.has_lost_connection)
-    assert not future.result()";
-    let other_state = "future = start(reserve_later, stock)
-    future.result()
-    assert not stock.has_lost_connection";
-    let further_call = "future = start(stock.reserve, item := new_item())
-    time.sleep(0.5)
-    assert future.done() and stock.has(item)";
-    for body in [earlier_future, later_future, other_state, further_call] {
-        let test = format!("{helpers}\ndef test(stock):\n    {body}");
-        project.explore("swallow", LOST_WRITE, &test, (2, &["an effect is missing"]));
+    check(stock)";
+    let pending_future = "future = ThreadPoolExecutor().submit(check_later, stock)
+    stock.reserve(new_item())
+    wait([future])
+    assert future.result()";
+    for body in [in_context, in_long_loop, repeated_check, pending_future] {
+        project.explore("swallow", LOST_WRITE, &test_with(body), (2, &["an effect is missing"]));
+    }
+    let awaited_futures = "futures = [ThreadPoolExecutor().submit(reserve_later, stock)]
+    wait(futures)
+    for future in futures: assert future.result()";
+    let waiting_exit = "with ThreadPoolExecutor() as pool:
+        future = pool.submit(reserve_later, stock)
+    assert future.result()";
+    let collected_results = "results = []
+    for index in range(300):
+        results.append(index != 150 or stock.try_reserve(new_item()))
+    assert all(results)";
+    let awaited_result = "asyncio.run(reserve_in_task(stock))";
+    for body in [awaited_futures, waiting_exit, collected_results, awaited_result] {
+        let expected = (0, &["NOT TESTED: lost writes after 1 step"][..]);
+        project.explore("none", LOST_WRITE, &test_with(body), expected);
     }
 }
 
