@@ -4,7 +4,7 @@
 #   docker build -t tribunal-runner .
 #   docker run --rm -v /var/run/docker.sock:/var/run/docker.sock -v "$PWD:/work" tribunal-runner run raft --on docker
 
-ARG BUILDER=rust:1.95-bookworm
+ARG BUILDER=rust:1.100-bookworm
 ARG RUNTIME=docker:cli
 
 FROM $BUILDER AS build

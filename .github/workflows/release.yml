@@ -17,7 +17,7 @@ jobs:
     timeout-minutes: 60
     steps:
       - uses: actions/checkout@v6
-      - run: rustup default 1.95.0
+      - run: rustup default 1.100.1
       - run: scripts/release "$RUNNER_TEMP/packages"
       - run: scripts/check-packages "$RUNNER_TEMP/packages"
       - uses: actions/upload-artifact@v6

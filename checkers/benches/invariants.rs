@@ -168,9 +168,9 @@ impl Workload for Groups {
             write!(text, "[[\"w\",{first},1]]").expect("text");
             return;
         }
-        for key in first..first + 3 {
+        for (key, &is_written) in (first..).zip(&self.written[first..first + 3]) {
             let mark = if key == first { '[' } else { ',' };
-            let value = if self.written[key] { "1" } else { "null" };
+            let value = if is_written { "1" } else { "null" };
             write!(text, "{mark}[\"r\",{key},{value}]").expect("text");
         }
         text.push(']');

@@ -141,7 +141,7 @@ mod tests {
         }
         let judgement = check("it", &history, &["write"])?;
         let figure = judgement.figures.iter().find(|(name, _)| name.contains("without"));
-        let longest = figure.map(|(_, figure)| figure.clone()).unwrap_or_default();
+        let longest = figure.map_or_default(|(_, figure)| figure.clone());
         Some((judgement.verdict, longest))
     }
 

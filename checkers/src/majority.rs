@@ -84,7 +84,7 @@ fn changes(
             away(&fault.action).or(requested.clone()).filter(|_| fault.effect == Effect::Installed);
         let failed_undo = fault.undos.first().filter(|it| !it.is_healed).map(|it| it.at);
         let steps = [
-            (Some(fault.began).filter(|_| fault.is_requested), requested),
+            (fault.is_requested.then_some(fault.began), requested),
             (fault.applied, applied),
             (failed_undo, None),
             (fault.ended, Some(Vec::new())),
@@ -93,8 +93,7 @@ fn changes(
             steps.into_iter().filter_map(|(at, away)| Some((at?.index, fault.began.index, away))),
         );
     }
-    let mut bystanders =
-        Supervised::all_in(history).last().map(|it| it.1.nodes).unwrap_or_default();
+    let mut bystanders = Supervised::all_in(history).last().map_or_default(|it| it.1.nodes);
     bystanders.retain(|node| !members.contains(node) && !servers.contains(node));
     for exit in model.exits.iter().filter(|exit| !bystanders.contains(&exit.node)) {
         let (from, node) = (exit.at.index, history.symbols.get(&exit.node));

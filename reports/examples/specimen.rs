@@ -28,7 +28,7 @@ fn main() -> Result<(), Box<dyn Error>> {
     std::fs::write(directory.join("specimen-trace.txt"), reports::trace_text(&trace))?;
     for (name, judgements) in verdicts {
         let began = std::time::Instant::now();
-        let trace = Some(&trace).filter(|_| name.contains("invalid"));
+        let trace = name.contains("invalid").then_some(&trace);
         let limits = reports::Limits::default();
         let page = reports::html(&facts, &history, &judgements, trace, &limits)?;
         let took = began.elapsed();

@@ -151,7 +151,7 @@ fn row(evidence: &AnomalyEvidence, edge: &EvidenceEdge) -> Option<EdgeRow> {
         from: name(edge.from)?,
         to: name(edge.to)?,
         kind: text::bounded(&edge.kind, 16),
-        key: edge.key.as_deref().map(|key| text::plain(&plain(key))).unwrap_or_default(),
+        key: edge.key.as_deref().map_or_default(|key| text::plain(&plain(key))),
         reason: text::plain(&edge.reason),
     })
 }

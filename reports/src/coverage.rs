@@ -194,8 +194,7 @@ fn error_rows(operations: &Operations<'_>, errors: FxHashMap<Symbol, (Tally, u64
 
 /// Calls from the most to the least frequent.
 fn call_rows(operations: &Operations<'_>) -> Table<CallRow> {
-    let mut calls =
-        Calls::all_in(operations.history).last().map(|(_, it)| it.calls).unwrap_or_default();
+    let mut calls = Calls::all_in(operations.history).last().map_or_default(|(_, it)| it.calls);
     calls.retain(|call| call.count > 0 || !call.faults.is_empty());
     calls.shared_sort_by_key(|call| std::cmp::Reverse(call.count));
     let rows = calls.iter().map(|call| {

@@ -155,15 +155,15 @@ impl Counterexample {
             .map(|(step, op, mark)| StepRow {
                 mark: mark.clone(),
                 process: text::bounded(&op.process, 40),
-                node: op.node.as_deref().map(|node| text::bounded(node, 40)).unwrap_or_default(),
+                node: op.node.as_deref().map_or_default(|node| text::bounded(node, 40)),
                 text: text::operation(&op.text),
                 outcome: text::bounded(&op.outcome, 12),
                 index: op.invoke_index,
                 when: when(op),
                 before: text::plain(&step.before),
                 after: step.after.as_deref().map(text::plain),
-                why_not: step.why_not.as_deref().map(text::plain).unwrap_or_default(),
-                note: op.note.as_deref().map(text::plain).unwrap_or_default(),
+                why_not: step.why_not.as_deref().map_or_default(text::plain),
+                note: op.note.as_deref().map_or_default(text::plain),
             })
             .collect();
         Self {

@@ -144,7 +144,7 @@ fn granted(
     is_evidence: bool,
 ) -> Hold {
     let node = operations.invocation(row).node.map(|node| operations.history.text(node));
-    let node = node.map(|node| format!(" on {}", text::bounded(node, 40))).unwrap_or_default();
+    let node = node.map_or_default(|node| format!(" on {}", text::bounded(node, 40)));
     Hold {
         token,
         who: format!("process {}{node}", row.process),

@@ -167,9 +167,8 @@ fn history(drawn: &[Drawn]) -> History {
 fn expected(operations: &Operations<'_>, row: &Operation) -> Unpacked {
     let history = operations.history;
     let invocation = operations.invocation(row);
-    let optional = |symbol: Option<Symbol>| {
-        symbol.map(|symbol| history.text(symbol).to_owned()).unwrap_or_default()
-    };
+    let optional =
+        |symbol: Option<Symbol>| symbol.map_or_default(|symbol| history.text(symbol).to_owned());
     let completion = operations.completion(row);
     let result = completion.filter(|_| row.outcome == Outcome::Ok);
     Unpacked {

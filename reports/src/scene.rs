@@ -71,7 +71,7 @@ impl Scene {
         let exposed = Some(focus.offending).filter(|op| focus.lost != Some(*op));
         Self {
             headline: headline(focus, !cluster.faults.is_empty())
-                + &own_jump.map(|it| describe_jump_before(it, focus, cluster)).unwrap_or_default(),
+                + &own_jump.map_or_default(|it| describe_jump_before(it, focus, cluster)),
             clock_jumps: jumps[jumps.len().saturating_sub(LISTED_MAX)..]
                 .iter()
                 .map(|it| {

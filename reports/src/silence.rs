@@ -103,10 +103,10 @@ fn asked(op: &EvidenceOp) -> Asked {
     Asked {
         index: op.invoke_index,
         who: text::bounded(&op.process, 40),
-        node: op.node.as_deref().map(|node| text::bounded(node, 40)).unwrap_or_default(),
+        node: op.node.as_deref().map_or_default(|node| text::bounded(node, 40)),
         text: text::operation(&op.text),
         outcome: text::bounded(&op.outcome, 12),
-        error: op.note.as_deref().map(text::plain).unwrap_or_default(),
+        error: op.note.as_deref().map_or_default(text::plain),
         when: text::moment(op.invoke_ns),
         took: op.complete_ns.map_or_else(
             || "open".to_owned(),

@@ -105,9 +105,8 @@ fn table_row(
 ) -> FaultRow {
     let healed = matches!(fault.undo, Undo::Healed(_));
     let window = fault.window(operations.end_ns);
-    let impact = window
-        .map(|(start_ns, end_ns)| clockwork.impact(start_ns, end_ns, healed))
-        .unwrap_or_default();
+    let impact =
+        window.map_or_default(|(start_ns, end_ns)| clockwork.impact(start_ns, end_ns, healed));
     let (undo, heal_failed) = match &fault.undo {
         Undo::Healed(how) if how.is_empty() => ("healed".to_owned(), false),
         Undo::Healed(how) => (how.clone(), false),

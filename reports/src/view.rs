@@ -251,8 +251,7 @@ fn header(
         word,
         claim: decisive
             .filter(|_| failure.is_none())
-            .map(|judgement| text::plain(&judgement.claim))
-            .unwrap_or_default(),
+            .map_or_default(|judgement| text::plain(&judgement.claim)),
         broken_keys: decisive.and_then(broken_keys),
         finding: failure
             .map_or(finding.to_owned(), |it| format!("{}{}.", it[..1].to_uppercase(), &it[1..])),
@@ -440,8 +439,8 @@ fn first_operations(operations: &Operations<'_>) -> Vec<OperationRow> {
             index: row.invoke,
             when: text::fine_moment(row.invoke_ns),
             process: row.process,
-            node: invocation.node.map(name).unwrap_or_default(),
-            key: invocation.key.map(name).unwrap_or_default(),
+            node: invocation.node.map_or_default(name),
+            key: invocation.key.map_or_default(name),
             text: text::bounded(&operations.words(row), 120),
             outcome: row.outcome.word(),
             took: row.latency_ns().map_or_else(|| "open".to_owned(), text::duration),

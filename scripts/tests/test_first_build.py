@@ -14,7 +14,7 @@ COPIED = ("run", "test", "find-cargo.sh", "permissions.sh", "install-packages")
 REAL_TOOLS = "awk bash dirname id mktemp nproc realpath rm sed sort sync tee uname"
 STUBS = {
     "cargo": 'case $1 in install | test) echo "$1" >>"$HOME/compiled"; exit 42 ;; esac',
-    "rustc": "echo 'rustc 1.95.0 (59807616e 2026-04-14)'",
+    "rustc": "echo 'rustc 1.100.1 (20ddd0171 2026-11-25)'",
     "cc": "while read -r _; do :; done",
     "pkg-config": "echo -lssl",
     "python3": "exit 1",
@@ -33,7 +33,7 @@ class FirstBuild(unittest.TestCase):
         self.bin.mkdir()
         for name in COPIED:
             shutil.copy(SCRIPTS / name, self.clone / "scripts")
-        (self.clone / "Cargo.toml").write_text('rust-version = "1.95"\n')
+        (self.clone / "Cargo.toml").write_text('rust-version = "1.100"\n')
         for name in REAL_TOOLS.split():
             (self.bin / name).symlink_to(shutil.which(name))
         for name, body in STUBS.items():
@@ -90,13 +90,13 @@ class FirstBuild(unittest.TestCase):
 
     def test_missing_rust(self):
         (self.bin / "rustc").unlink()
-        self.assert_refused("rustc does not run; install Rust 1.95 or later")
+        self.assert_refused("rustc does not run; install Rust 1.100 or later")
         (self.bin / "cargo").unlink()
         self.assert_refused("cargo is missing")
 
     def test_old_rust(self):
         self.stub("rustc", "echo 'rustc 1.63.0'")
-        self.assert_refused("Rust 1.95 or later is needed, but this is rustc 1.63.0")
+        self.assert_refused("Rust 1.100 or later is needed, but this is rustc 1.63.0")
 
     def test_missing_c_compiler(self):
         (self.bin / "cc").unlink()

@@ -283,7 +283,7 @@ pub fn table(kind: Kind, rows: &[Row], plant: Option<&Plant>, seed: u64) -> Tabl
     let mut random = Random(seed);
     let mut collector = Collector::new(kind);
     let txn = History::new().symbols.intern("txn");
-    let planted = plant.map(Plant::rows).unwrap_or_default();
+    let planted = plant.map_or_default(Plant::rows);
     let mut planted = planted.iter().peekable();
     let mut next = random.below(rows.len());
     let mut index = 0;

@@ -90,7 +90,7 @@ fn split_word(text: &str) -> (&str, &str) {
 /// The inverse of [`parse`]. A view is written with its last read.
 pub fn print(entries: &[Entry], nodes: &[String]) -> String {
     let of_op = |op: &Op| {
-        let key = op.key.map(|key| format!(" key {key}")).unwrap_or_default();
+        let key = op.key.map_or_default(|key| format!(" key {key}"));
         let argument = (op.value != Datum::Nil).then(|| format!(" {}", op.value.to_json()));
         format!("{}{key}{}", op.f, argument.unwrap_or_default())
     };
@@ -99,7 +99,7 @@ pub fn print(entries: &[Entry], nodes: &[String]) -> String {
             let mark = if *may_fail { "?" } else { "" };
             format!("{}{mark}: {}", nodes[usize::from(node.0)], of_op(op))
         }
-        Entry::View(reads) => format!("{VIEW}{}", reads.last().map(of_op).unwrap_or_default()),
+        Entry::View(reads) => format!("{VIEW}{}", reads.last().map_or_default(of_op)),
         Entry::Step(text) => text.clone(),
     };
     Vec::from_iter(entries.iter().map(line)).join("\n")

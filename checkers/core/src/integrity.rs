@@ -74,7 +74,7 @@ pub fn check(history: &History) -> Judgement {
         None => Verdict::Valid,
         Some(first) => {
             let responses = if count == 1 { "response has" } else { "responses have" };
-            let nodes = nodes.map(|nodes| format!(" ({nodes})")).unwrap_or_default();
+            let nodes = nodes.map_or_default(|nodes| format!(" ({nodes})"));
             let is_wrong = first.text.contains(&format!("-> {WRONG}"));
             let value = if is_wrong { "a wrong value" } else { "no readable value" };
             let sentence = format!(
@@ -107,7 +107,7 @@ fn evidence_op(history: &History, op: Operation, completion: &Event, body: &str)
         Value::Nil => String::new(),
         value => format!(" {}", quoted(&history.datum(value).to_string(), NAME_CHARS_MAX)),
     };
-    let key = invoke.key.map(|key| format!(" of key {}", name(key))).unwrap_or_default();
+    let key = invoke.key.map_or_default(|key| format!(" of key {}", name(key)));
     // A stored history may have been edited, so the body is bounded again. Escapes lengthened it.
     let body = quoted(body, 2 * BODY_CHARS_MAX);
     EvidenceOp {

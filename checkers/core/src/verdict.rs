@@ -115,7 +115,7 @@ pub fn decisive(judgements: &[Judgement]) -> Option<&Judgement> {
 
 /// Why the merged verdict is unknown, the decisive reason first; empty if it is not unknown.
 pub fn unknown_reasons(judgements: &[Judgement]) -> Vec<Reason> {
-    let mut reasons = decisive(judgements).map(Judgement::reasons).unwrap_or_default();
+    let mut reasons = decisive(judgements).map_or_default(Judgement::reasons);
     for reason in judgements.iter().flat_map(Judgement::reasons) {
         if !reasons.is_empty() && !reasons.contains(&reason) {
             reasons.push(reason);

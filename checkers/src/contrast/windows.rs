@@ -80,7 +80,7 @@ fn of_kind(
     let own = kind.occurrences.iter().enumerate().filter(|(_, it)| is_on_node(it.1));
     let own = Vec::from_iter(own.map(|(occurrence, it)| (it.0, occurrence)));
     let Some(&(first_ns, first)) = own.first() else { return Vec::new() };
-    let place = node.map(|it| format!(" on {}", quoted(it.1, NAME_CHARS_MAX))).unwrap_or_default();
+    let place = node.map_or_default(|it| format!(" on {}", quoted(it.1, NAME_CHARS_MAX)));
     let name = format!("{}{place}", kind.name);
     let window = |words, spans, occurrences| Window {
         words,

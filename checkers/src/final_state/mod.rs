@@ -286,5 +286,5 @@ const UNREAD_ADVICE: &str = "see the logs of the nodes, or increase --settle";
 
 /// ` of key 7`, or nothing.
 fn of_key(key: Key) -> String {
-    key.map(|key| format!(" of key {key}")).unwrap_or_default()
+    key.map_or_default(|key| format!(" of key {key}"))
 }

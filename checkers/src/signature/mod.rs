@@ -81,7 +81,7 @@ impl Signature {
     /// What broke, as the start of a title. The caller bounds and masks it.
     pub fn describe(&self) -> String {
         let name = self.name.as_ref().or(self.exit.as_ref());
-        let name = name.map(|it| format!(" ({it})")).unwrap_or_default();
+        let name = name.map_or_default(|it| format!(" ({it})"));
         let what = match self.anomaly {
             Anomaly::NeverWritten => "Read of a value that was never written",
             Anomaly::Lost => "Acknowledged write lost",

@@ -132,7 +132,7 @@ pub(super) fn impossible_reads(
             _ => "more than was written",
         };
         let first = ops.first()?;
-        let node = first.node.as_ref().map(|it| format!(" on {it}")).unwrap_or_default();
+        let node = first.node.as_ref().map_or_default(|it| format!(" on {it}"));
         let sentence = format!(
             "{}{node} at {} returned {what}",
             first.text,

@@ -311,7 +311,7 @@ proptest! {
         let mut history = History::new();
         for (index, (value, key, f, error)) in rows.iter().enumerate() {
             let value = history.compact(&Datum::from_json(value.clone()));
-            let key = Some(history.symbols.intern(&key.to_string())).filter(|_| !key.is_null());
+            let key = (!key.is_null()).then_some(history.symbols.intern(&key.to_string()));
             let event = Event {
                 time_ns: index as u64,
                 value,
@@ -328,7 +328,7 @@ proptest! {
         let again = read(&write(&history)).unwrap().history;
         for (event, (value, key, f, error)) in again.events().iter().zip(&rows) {
             prop_assert_eq!(again.datum(event.value), Datum::from_json(value.clone()));
-            let key = Some(key.to_string()).filter(|_| !key.is_null());
+            let key = (!key.is_null()).then(|| key.to_string());
             prop_assert_eq!(event.key.map(|key| again.text(key).to_owned()), key);
             prop_assert_eq!(again.text(event.f), f);
             prop_assert_eq!(again.text(event.error.unwrap()), error);

@@ -225,7 +225,7 @@ impl<'a> Facts<'a> {
         let process = table.txn(id).process();
         let who =
             format!("{} of process {process} read {value} of key {key_text}", name(table, id));
-        let other = source.map(|source| name(table, TxnId(source))).unwrap_or_default();
+        let other = source.map_or_default(|source| name(table, TxnId(source)));
         let sentence = match (anomaly, before) {
             (Anomaly::GarbageRead, _) => format!("{who}, which was never written"),
             (Anomaly::G1a, _) => format!("{who}, which was written by the aborted {other}"),

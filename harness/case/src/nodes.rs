@@ -41,7 +41,7 @@ impl TestCase {
     /// The nodes that do not start with the cluster.
     pub fn spare_members(&self) -> Vec<NodeId> {
         let file = self.system.configuration.map(|it| &it.description);
-        file.map(|it| it.spare_members(&it.topology(self.spec.nodes))).unwrap_or_default()
+        file.map_or_default(|it| it.spare_members(&it.topology(self.spec.nodes)))
     }
 
     /// The names of all nodes.
@@ -90,7 +90,7 @@ pub(super) fn roster(config: Option<&SystemConfig>, spec: &CaseSpec) -> Roster {
                 leading.map_or_else(|| topology.servers(), |it| NodeId::select(&roster.labels, it));
             roster.client_nodes = spec.command.is_empty().then(|| topology.client_nodes());
             (roster.spared, roster.upgradable) = (topology.spared(), topology.upgradable());
-            roster.settings = config.map(|it| it.per_node_settings(spec.nodes)).unwrap_or_default();
+            roster.settings = config.map_or_default(|it| it.per_node_settings(spec.nodes));
             roster.upgradable.extend(roster.settings.iter().flat_map(|it| &it.nodes));
             roster.upgradable.sort_unstable();
             roster.upgradable.dedup();

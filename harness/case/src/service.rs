@@ -174,7 +174,7 @@ impl TestCase {
             return Ok(Scenario::default());
         }
         let mut roster = roster.clone();
-        roster.hosts = site.guard.as_ref().map(|guard| guard.host_names()).unwrap_or_default();
+        roster.hosts = site.guard.as_ref().map_or_default(|guard| guard.host_names());
         let steps =
             Scenario::parse(text, &roster).map_err(|error| format!("`{text:.200}`: {error}"))?;
         let selection = roster.select_faults(&self.spec.faults).map_err(|it| it.to_string())?;

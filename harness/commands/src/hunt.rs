@@ -90,7 +90,7 @@ pub(super) fn search(
     settings.warnings.iter().for_each(|it| _ = journal.add_warning(Reason::SettingIgnored, it));
     journal.accepted_codes.clone_from(&base.spec.accept_warnings);
     journal.set_known(&settings.known);
-    let record_notes = corpus.as_ref().map(|it| it.read_findings(&mut journal)).unwrap_or_default();
+    let record_notes = corpus.as_ref().map_or_default(|it| it.read_findings(&mut journal));
     let notes = note.into_iter().chain(record_notes).chain(settings.absent_known_note.clone());
     let notes = Vec::from_iter(notes);
     // An exploration tries the steps of its known findings anyway.
@@ -322,7 +322,7 @@ impl Settings {
         known.retain(|entry| entry.test().is_empty());
         let stops_on_violation =
             flags.stop_on.is_some() || base.runs_in_memory() && !args.keep_going;
-        let checksum = system.configuration.map(SystemConfig::fingerprint).unwrap_or_default();
+        let checksum = system.configuration.map_or_default(SystemConfig::fingerprint);
         Ok(Self {
             given,
             base,
@@ -360,7 +360,7 @@ impl Settings {
         Ok(Self {
             given,
             base,
-            checksum: system.configuration.map(SystemConfig::fingerprint).unwrap_or_default(),
+            checksum: system.configuration.map_or_default(SystemConfig::fingerprint),
             strategy: Box::new(Explorer { base: draft, faults, calls: calls.clone() }),
             stops_on_violation: false,
             cases_max: u64::MAX,

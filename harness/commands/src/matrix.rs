@@ -188,7 +188,7 @@ fn command(args: &MatrixArgs, on: &Selection) -> String {
     let bugs = args.bug.iter().map(|bug| format!(" --bug {bug}")).collect::<String>();
     let hunts = args.hunts;
     let time = args.time.unwrap_or(TIME_DEFAULT).as_secs_f64();
-    let correct = args.correct.map(|cases| format!(" --correct {cases}")).unwrap_or_default();
+    let correct = args.correct.map_or_default(|cases| format!(" --correct {cases}"));
     let each = args.each_interface.map(|cases| format!(" --each-interface {cases}"));
     let correct = correct + &each.unwrap_or_default();
     match on.is_simulated() {

@@ -66,7 +66,7 @@ impl SystemUnderTest {
 
     /// The same system with the settings that `--set vary.NAME=VALUE` gives.
     pub fn with_settings(self, chosen: &BTreeMap<String, String>) -> Result<Self, Failure> {
-        let known = self.configuration.map(|it| it.description.settings()).unwrap_or_default();
+        let known = self.configuration.map_or_default(|it| it.description.settings());
         if let Some(name) = chosen.keys().find(|name| !known.contains_key(*name)) {
             let known = known.keys().map(String::as_str);
             let list = "[vary] in docs/reference/system-file.md";
@@ -115,7 +115,7 @@ impl SystemUnderTest {
 
     /// The cluster sizes that a hunt may choose from; empty if the file gives no choice.
     pub fn node_counts(self) -> Vec<u8> {
-        self.configuration.map(|config| config.node_counts().to_vec()).unwrap_or_default()
+        self.configuration.map_or_default(|config| config.node_counts().to_vec())
     }
 
     /// How a user's system starts.
@@ -172,7 +172,7 @@ fn refusal(path: &Path, error: &ConfigError) -> Failure {
         _ => None,
     };
     let (file, subject) = (template.as_deref().unwrap_or(path), error.subject());
-    let place = subject.map(|subject| excerpt(file, &subject)).unwrap_or_default();
+    let place = subject.map_or_default(|subject| excerpt(file, &subject));
     let message = crate::toml_error::shorten(&error.to_string());
     Failure::Usage(format!(
         "{}: {place}{message}\nsee docs/reference/system-file.md",

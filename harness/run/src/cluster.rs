@@ -113,7 +113,7 @@ pub fn start_with(
     let prepares =
         case.environment.backend.uses_local_programs() && case.spec.crash_states.is_none();
     let file = case.system.configuration.map(|it| &it.description);
-    let late = file.map(|it| it.nodes_after_setup(&it.topology(nodes))).unwrap_or_default();
+    let late = file.map_or_default(|it| it.nodes_after_setup(&it.topology(nodes)));
     let directory = folder(run)?.join("nodes");
     let data_of = |node: &NodeId| directory.join(node.to_string()).join("data");
     let members = all.iter().copied().filter(|it| !spares.contains(it));
@@ -364,7 +364,7 @@ fn did_not_start(run: &RunDir, node: NodeId, how: &str) -> Failure {
         true => ", which suggests that it daemonized: a node must stay in the foreground",
         false => "",
     };
-    let why = why.map(|why| format!("\n{why}")).unwrap_or_default();
+    let why = why.map_or_default(|why| format!("\n{why}"));
     Failure::SetUp(format!("node {node} did not start: {how}{hint}{why}"))
 }
 

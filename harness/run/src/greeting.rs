@@ -40,7 +40,7 @@ pub fn greet(
         }
         false => log_end(log),
     };
-    let hint = hint.map(|hint| format!("\n{hint}")).unwrap_or_default();
+    let hint = hint.map_or_default(|hint| format!("\n{hint}"));
     Err(Failure::SetUp(format!(
         "{}: {}{hint}\nto see its responses: tribunal try {}",
         silence.summary(),

@@ -182,7 +182,7 @@ impl Drop for Staging {
         for name in HOSTS.into_iter().chain([CONTROLLER, BRIDGE]) {
             // A failed test may leave its controller or a daemon running.
             let listing = Command::new("ip").args(["netns", "pids", &namespace(name)]).output();
-            let pids = listing.map(|output| output.stdout).unwrap_or_default();
+            let pids = listing.map_or_default(|output| output.stdout);
             for pid in String::from_utf8_lossy(&pids).lines().flat_map(str::parse) {
                 let _ = kill(Pid::from_raw(pid), Signal::SIGKILL);
             }

@@ -100,7 +100,7 @@ impl Progress {
                 present.retain(|node| !away.contains(node));
                 let why =
                     format!("{} did not serve within {} s", list(&present), patience.as_secs());
-                let step = self.step().map(|step| step.text.clone()).unwrap_or_default();
+                let step = self.step().map_or_default(|step| step.text.clone());
                 cluster.outbox.audits.push(AuditStep {
                     step,
                     start_ms,

@@ -26,7 +26,7 @@ pub enum SelectionError {
     /// No fault, group or command has this name.
     #[error(
         "unknown fault {name:?}{}\nsee: tribunal list faults",
-        nearest.as_ref().map(|it| format!("; did you mean {it:?}?")).unwrap_or_default()
+        nearest.as_ref().map_or_default(|it| format!("; did you mean {it:?}?"))
     )]
     Unknown {
         /// What was written.

@@ -82,7 +82,7 @@ pub fn seconds(ms: u64) -> String {
 }
 
 fn print_length(length_ms: Option<u64>) -> String {
-    length_ms.map(|ms| format!(" for {}", seconds(ms))).unwrap_or_default()
+    length_ms.map_or_default(|ms| format!(" for {}", seconds(ms)))
 }
 
 fn ordinal(number: u64) -> String {

@@ -134,7 +134,7 @@ impl LogSampler {
         self.context_left = self.context_left.saturating_sub(1);
         // The oldest line's buffer is used again, so that a line costs no allocation.
         let oldest = (self.recent.len() == CONTEXT_LINES).then(|| self.recent.pop_front());
-        let mut bytes = oldest.flatten().map(|oldest| self.admit(oldest)).unwrap_or_default();
+        let mut bytes = oldest.flatten().map_or_default(|oldest| self.admit(oldest));
         bytes.clear();
         bytes.extend_from_slice(&line[..line.len().min(RAW_BYTES_MAX)]);
         self.recent.push_back(Recent { rank, number: self.total_lines, time_ns, bytes });

@@ -112,7 +112,7 @@ pub fn is_pool_name(name: &str) -> bool {
 fn placeholder(text: &str) -> Option<(&str, &str)> {
     let inside = text.strip_prefix('{')?;
     let end = inside.find(|c: char| !c.is_ascii_alphanumeric() && !"-_.".contains(c))?;
-    let label = Some(&inside[..end]).filter(|_| inside[end..].starts_with('}'))?;
+    let label = inside[end..].starts_with('}').then_some(&inside[..end])?;
     let (name, number) = label.split_once('.').unwrap_or((label, "1"));
     (is_pool_name(name) && number.parse::<u32>().is_ok()).then_some((name, label))
 }

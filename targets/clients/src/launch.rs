@@ -93,7 +93,7 @@ pub fn command(
     let log = std::os::fd::AsFd::as_fd(&log).try_clone_to_owned().map_err(|e| e.to_string())?;
     let mut command = Command::new(program);
     command.args(arguments).current_dir(folder).stdin(Stdio::null()).stdout(log);
-    command.envs(Path::new(seat.data).parent().map(node_variables).unwrap_or_default());
+    command.envs(Path::new(seat.data).parent().map_or_default(node_variables));
     let user = role.user.as_deref().unwrap_or(&image.user);
     if !user.is_empty() && nix::unistd::geteuid().is_root() {
         run_as(&mut command, user, Path::new(seat.data))?;

@@ -87,7 +87,7 @@ impl<'a> Seat<'a> {
         escape: template::Escape,
     ) -> Result<String, UnknownPlace> {
         template::fill(text, PLACEHOLDERS, &|name, argument| {
-            let argument = argument.map(|argument| format!(":{argument}")).unwrap_or_default();
+            let argument = argument.map_or_default(|argument| format!(":{argument}"));
             let value = self.fill(&format!("{{{name}{argument}}}")).ok()?;
             Some(if name == "saved" { escape(&value) } else { value })
         })

@@ -39,7 +39,7 @@ pub struct Incident<'a> {
 
 /// The exits in order, and then the logged failures.
 pub fn incidents<'a>(history: &'a History, disk_faults: &[DiskFault]) -> Vec<Incident<'a>> {
-    let supervised = Supervised::all_in(history).last().map(|(_, it)| it).unwrap_or_default();
+    let supervised = Supervised::all_in(history).last().map_or_default(|(_, it)| it);
     let stops_on_skew = StopsOnSkew::all_in(history).next().is_some();
     let context = Context { model: history.model(), disk_faults, supervised, stops_on_skew };
     let mut all = context.exits(history);

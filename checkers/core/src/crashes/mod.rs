@@ -212,7 +212,7 @@ fn findings(
 
 impl Finding {
     fn of(Incident { index, time_ns, node, exit, log, is_child_exit, .. }: &Incident<'_>) -> Self {
-        let when = time_ns.map(|ns| format!(" at {}", seconds(ns))).unwrap_or_default();
+        let when = time_ns.map_or_default(|ns| format!(" at {}", seconds(ns)));
         let what = match exit {
             Some(exit) => format!("died{when}: {}", quoted(&exit.describe(), LINE_CHARS_MAX)),
             None if *is_child_exit => {

@@ -81,7 +81,7 @@ impl History {
 
     /// The events were read, and this is what was noted of them.
     pub(super) fn take_noted(&mut self, reader: &mut Reader) {
-        self.paired = reader.paired.take().map(OnceLock::from).unwrap_or_default();
+        self.paired = reader.paired.take().map_or_default(OnceLock::from);
     }
 
     /// Looks for nil answers again after values were changed.

@@ -15,7 +15,7 @@ pub(super) fn check(operations: &[Operation<'_>], reads_are_current: bool, found
     for operation in operations {
         while let Some(done) = completions.next_if(|it| it.completed < operation.invoked) {
             let Some(revision) = revision_of(done) else { continue };
-            for scope in [None, Some(done.key).filter(|_| !done.changes.is_empty())] {
+            for scope in [None, (!done.changes.is_empty()).then_some(done.key)] {
                 if newest.get(&scope).is_none_or(|it| it.0 < revision) {
                     newest.insert(scope, (revision, done));
                 }

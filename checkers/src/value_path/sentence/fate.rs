@@ -28,7 +28,7 @@ impl Narrator<'_, '_> {
         });
         let (nodes, times_ns): (Vec<_>, Vec<_>) = alike.map(|it| (it.node, it.time_ns)).unzip();
         let delay = times_ns.into_iter().max().and_then(|it| it.checked_sub(since_ns));
-        let delay = delay.map(|it| format!(" within {}", duration(it))).unwrap_or_default();
+        let delay = delay.map_or_default(|it| format!(" within {}", duration(it)));
         let (names, verb) = (self.names(nodes.clone(), "and"), conjugate(crash.verb, &nodes));
         self.say(Importance::Circumstance, format!("{names} {verb}{delay}"));
         self.names_fault = true;

@@ -64,8 +64,9 @@ impl Narrator<'_, '_> {
             }
             _ => None,
         });
-        sent.map(|[from, to]| format!(" (the packet from {from} to {to} had not arrived)"))
-            .unwrap_or_default()
+        sent.map_or_default(|[from, to]| {
+            format!(" (the packet from {from} to {to} had not arrived)")
+        })
     }
 
     /// Once every copy is gone, it does not matter which node was asked.

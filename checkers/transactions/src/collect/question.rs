@@ -65,9 +65,8 @@ fn array(text: &str) -> &str {
 /// How many bytes two texts begin with alike.
 fn shared(one: &[u8], other: &[u8]) -> usize {
     let mut same = 0;
-    for (one, other) in one.chunks_exact(8).zip(other.chunks_exact(8)) {
-        let word = |bytes: &[u8]| u64::from_le_bytes(bytes.try_into().expect("eight bytes"));
-        let differ = word(one) ^ word(other);
+    for (one, other) in one.as_chunks::<8>().0.iter().zip(other.as_chunks::<8>().0) {
+        let differ = u64::from_le_bytes(*one) ^ u64::from_le_bytes(*other);
         if differ != 0 {
             return same + differ.trailing_zeros() as usize / 8;
         }

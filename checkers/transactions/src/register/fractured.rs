@@ -37,7 +37,7 @@ pub(super) fn find(table: &Table, versions: &Versions, order: &Order, tally: &mu
                      wrote.",
                     name(table, reader),
                     table.key_text(seen.key),
-                    seen.read().map(text).unwrap_or_default(),
+                    seen.read().map_or_default(text),
                     name(table, writer),
                     table.key_text(missed.key),
                     text(old),

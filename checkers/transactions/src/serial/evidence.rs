@@ -272,7 +272,7 @@ impl Told<'_> {
                 (said, 1)
             }
             (None, writer) => {
-                let writer = writer.map(|writer| name(table, writer)).unwrap_or_default();
+                let writer = writer.map_or_default(|writer| name(table, writer));
                 let said = format!(
                     "{writer} and {other} both wrote key {key_text}, so one committed before the \
                      other began"

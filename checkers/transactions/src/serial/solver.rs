@@ -283,7 +283,8 @@ impl<'a> Solver<'a> {
                     let claims = self.clauses[clause as usize].claims.clone();
                     return Some(Conflict { claims, clause: Some(clause) });
                 }
-            } else if let Some(claim) = self.trail.get(self.added).copied() {
+            } else {
+                let claim = self.trail.get(self.added).copied()?;
                 // A hint that was dropped is no edge.
                 if self.value(claim) != 0
                     && let Some(claims) = self.add(claim)
@@ -291,8 +292,6 @@ impl<'a> Solver<'a> {
                     return Some(Conflict { claims, clause: None });
                 }
                 self.added += 1;
-            } else {
-                return None;
             }
         }
     }

@@ -53,7 +53,7 @@ fn list_commands(parser: &Command, is_listed: impl Fn(&str) -> bool) -> String {
         let _ = writeln!(text, "\n{header}{title}:{header:#}");
         let listed = names.iter().filter(|it| is_listed(it));
         for command in listed.filter_map(|name| parser.find_subcommand(name)) {
-            let about = command.get_about().map(ToString::to_string).unwrap_or_default();
+            let about = command.get_about().map_or_default(ToString::to_string);
             let _ = writeln!(text, "  {literal}{:12}{literal:#} {about}", command.get_name());
         }
     }

@@ -86,7 +86,7 @@ impl Keys {
             Some(Key {
                 name: name.to_owned(),
                 takes: if takes_value { Takes::Value } else { Takes::Switch },
-                about: flag.get_help().map(ToString::to_string).unwrap_or_default(),
+                about: flag.get_help().map_or_default(ToString::to_string),
                 choices: choices.map(|choice| choice.get_name().to_owned()).collect(),
             })
         });

@@ -109,7 +109,7 @@ pub(super) fn template(like: &str, name: Option<&str>) -> Result<Template, Failu
     }
     file["system"]["name"] = toml_edit::value(name.unwrap_or(like));
     let has_several_nodes = file["system"].get("nodes").and_then(Item::as_integer) != Some(1);
-    let promises = file.remove("test").map(|it| it.to_string()).unwrap_or_default();
+    let promises = file.remove("test").map_or_default(|it| it.to_string());
     let system_file = format!(
         "# {like}: {}. Tribunal's field suite runs it with {server}.\n{WHAT_TO_CHANGE}{}\n\n{}{promises}",
         text_of(&safe["summary"]),

@@ -56,7 +56,7 @@ pub(super) fn attempt(options: &CaseDraft, store: &Path, cancelled: &dyn Fn() ->
         Ending::Unknown => Some("unknown"),
         Ending::Interrupted | Ending::FaultsRemain => None,
     };
-    let mut warnings = run.as_ref().map(warnings::read).unwrap_or_default();
+    let mut warnings = run.as_ref().map_or_default(warnings::read);
     let Some((run, verdict)) = run.zip(verdict) else {
         let interrupted = ending == Ending::Interrupted;
         return Attempt { interrupted, warnings, ..without_verdict(&last_lines) };

@@ -122,10 +122,7 @@ impl Session<'_> {
 }
 
 impl Server<'_> {
-    async fn run(
-        &self,
-        supervisor: &mut Option<Supervisor>,
-    ) -> io::Result<std::convert::Infallible> {
+    async fn run(&self, supervisor: &mut Option<Supervisor>) -> io::Result<!> {
         let listener = Socket::in_run(self.session.run.path())?.listen()?;
         *supervisor = self.session.start_supervisor()?;
         let mut connections = FuturesUnordered::new();

@@ -42,7 +42,7 @@ pub(super) fn warning(case: &TestCase) -> Option<String> {
 
 /// Appends the findings to the history, in memory and on disk.
 pub(super) fn record(assertions: Option<Assertions>, run: &RunDir, recorded: &mut Recorded) {
-    let findings = assertions.map(|it| it.finish(&run.file("clients.log"))).unwrap_or_default();
+    let findings = assertions.map_or_default(|it| it.finish(&run.file("clients.log")));
     late_notes::append(run, recorded, &findings, Finding::to_event);
 }
 

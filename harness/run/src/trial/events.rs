@@ -55,10 +55,10 @@ impl EventsFile {
             }
         };
         let faults = registry::all().iter().map(|fault| (fault.name.to_owned(), why_not(fault)));
-        let events = hub.map(EventHub::counts).unwrap_or_default();
+        let events = hub.map_or_default(EventHub::counts);
         Self {
-            message_sequences: hub.map(EventHub::message_sequences).unwrap_or_default(),
-            hits: hub.map(EventHub::hits).unwrap_or_default(),
+            message_sequences: hub.map_or_default(EventHub::message_sequences),
+            hits: hub.map_or_default(EventHub::hits),
             satisfied_assertions: Vec::new(),
             steps: events.iter().map(|count| count.event.in_step(count.while_starting)).collect(),
             events,

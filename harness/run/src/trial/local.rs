@@ -182,7 +182,7 @@ pub(super) fn take_place(
     let stopping = Activity::begin(case.spec.progress, "collecting logs and cleaning up");
     drop(health);
     let shared_socket = shared_socket(case, run);
-    let children = children.map(|watch| watch.take_exits()).unwrap_or_default();
+    let children = children.map_or_default(|watch| watch.take_exits());
     let mut environment: Option<Box<dyn Environment>> = nemesis.join();
     let mut warnings = reports::Warnings::default();
     let mut seen = super::events::EventsFile::new(of_setup, site, events.as_deref());

@@ -69,7 +69,7 @@ fn describe_nodes(case: &TestCase, site: &Site) -> Vec<TestedNode> {
         Nodes::Real { deployment, .. } => Some(deployment),
         Nodes::Simulated => None,
     };
-    let locations = deployment.map(|it| it.locate_nodes()).unwrap_or_default();
+    let locations = deployment.map_or_default(|it| it.locate_nodes());
     let own_host = match deployment {
         Some(_) => origin::host_name().unwrap_or_else(|| site.name.clone()),
         None => TestedNode::SIMULATOR.to_owned(),

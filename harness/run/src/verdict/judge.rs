@@ -280,7 +280,7 @@ pub fn judge_recorded(
     cancelled: &(dyn Fn() -> bool + Sync),
 ) -> Result<(HistoryVerdict, FaultCoverage), Failure> {
     let simulated = case.filter(|_| record.facts.simulated);
-    let settings = case.map(TestCase::settings).unwrap_or_default();
+    let settings = case.map_or_default(TestCase::settings);
     let claims = RunClaims {
         target: &record.facts.target,
         claim: &record.claim,

@@ -95,7 +95,7 @@ impl Page<'_> {
             context.key_pattern = key_pattern(&case);
             let (plan, history) = (&self.record.plan, self.history);
             let state = final_state_with_losses(&case, plan, history, self.judgements);
-            context.lost_writes = state.map(|it| it.lost_write_events()).unwrap_or_default();
+            context.lost_writes = state.map_or_default(|it| it.lost_write_events());
         }
         if self.judgements.iter().any(|judgement| judgement.verdict != Verdict::Valid) {
             context.crash_states = CrashStatesFile::read(self.run).unwrap_or_default().explanation;

@@ -118,7 +118,7 @@ impl Watch {
             are_restarted: case.spec.restart_crashed,
         };
         let crashes = case.checks().enforces("crashes").then_some(crashes);
-        let (live, again) = Self::for_case(case).map(|it| (it.live, it.again)).unwrap_or_default();
+        let (live, again) = Self::for_case(case).map_or_default(|it| (it.live, it.again));
         Some(Self { live, again, crashes })
     }
 

@@ -69,7 +69,7 @@ impl CallList {
         let file = case.system.configuration.map(|it| &it.description);
         let call = |op: &Op| {
             let text = file.map(|it| it.describe_call(op.f, &op.value.to_json()));
-            text.unwrap_or_default() + &op.key.map(|it| format!("  # key {it}")).unwrap_or_default()
+            text.unwrap_or_default() + &op.key.map_or_default(|it| format!("  # key {it}"))
         };
         let line = |entry: &Entry| match entry {
             Entry::Call { op, may_fail: false, .. } => call(op),

@@ -50,7 +50,7 @@ impl Observation {
             let node = names.iter().position(|it| *it == name).unwrap_or(0);
             let log: &NodeLog = logs.entry(node).or_insert_with(|| {
                 let read = |run| NodeLog::read(run, NodeId(node as u8), passing_ns);
-                self.run.as_ref().map(read).unwrap_or_default()
+                self.run.as_ref().map_or_default(read)
             });
             let of_node = Vec::from_iter(failures.iter().filter(|it| it.node == name));
             let own = of_node.iter().position(|it| it.index == op.invoke_index);

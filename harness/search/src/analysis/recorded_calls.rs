@@ -46,7 +46,7 @@ impl Observation {
         let with_word = |word: &String| {
             list(&|it| is_plain(it) && words_of(&it.entry).contains(word), RECENT_ENTRIES)
         };
-        let words = ending.first().map(words_of).unwrap_or_default();
+        let words = ending.first().map_or_default(words_of);
         let mut lists = Vec::from_iter(words.iter().take(WORDS_MAX).map(with_word));
         lists.retain(|it| !it.entries.is_empty());
         lists.sort_by_key(|it| it.entries.len());
@@ -151,7 +151,7 @@ fn words_of(entry: &Entry) -> BTreeSet<String> {
         Entry::View(reads) => reads.last(),
         Entry::Step(_) => None,
     };
-    let text = call.map(|op| op.value.to_json().to_string()).unwrap_or_default();
+    let text = call.map_or_default(|op| op.value.to_json().to_string());
     let words = text.split(|c: char| !c.is_alphanumeric() && !"-_".contains(c));
     words.filter(|it| !it.is_empty()).map(String::from).collect()
 }

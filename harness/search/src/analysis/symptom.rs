@@ -35,8 +35,8 @@ impl Symptom {
     pub(crate) fn signature(&self) -> Signature {
         self.signature.clone().unwrap_or_else(|| {
             let anomaly = Anomaly::of_check(&self.check);
-            let check = Some(&self.check)
-                .filter(|_| matches!(anomaly, Anomaly::Inconsistent | Anomaly::Invariant));
+            let check = matches!(anomaly, Anomaly::Inconsistent | Anomaly::Invariant)
+                .then_some(&self.check);
             Signature::new(anomaly, self.crash.as_ref().or(check).map(String::as_str))
         })
     }

@@ -154,7 +154,7 @@ impl Explainer<'_> {
         let mut silent = Progress::new(terminal::Progress::None);
         let (played, _) = play_with_programs(case, recorder, &inspection, &stop, &mut silent)?;
         let trace = played.trace.filter(|it| !it.events.is_empty());
-        let text = trace.as_ref().map(reports::trace_text).unwrap_or_default();
+        let text = trace.as_ref().map_or_default(reports::trace_text);
         Ok(text.lines().take(TRACE_LINES_MAX).map(String::from).collect())
     }
 }

@@ -259,9 +259,9 @@ impl Finding {
         self.causes = recipe.causes();
         (self.scenario, self.faults, self.rate) = (recipe.lines(), self.causes.len(), rate);
         let listed = recipe.calls.as_ref().and_then(|calls| Some((calls, recipe.spec().ok()?)));
-        self.calls = listed.as_ref().map(|(calls, case)| calls.describe(case)).unwrap_or_default();
+        self.calls = listed.as_ref().map_or_default(|(calls, case)| calls.describe(case));
         let minimal = listed.as_ref().filter(|_| recipe.has_minimal_calls);
-        self.minimal_operations = minimal.map(|(calls, _)| calls.names()).unwrap_or_default();
+        self.minimal_operations = minimal.map_or_default(|(calls, _)| calls.names());
         self.needed_operation =
             minimal.and_then(|(calls, case)| Some(calls.last_change(case)?.f.to_owned()));
         (self.rounds, self.running_ms_per_failure) = (recipe.rounds, recipe.running_ms_per_failure);

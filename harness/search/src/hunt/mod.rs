@@ -283,8 +283,8 @@ impl Search<'_> {
         let mut journal = self.journal();
         let exploration = journal.knowledge.exploration.as_ref();
         let limit = exploration.and_then(Exploration::missed_variants);
-        let untested = exploration.map(Exploration::untested_checks).unwrap_or_default();
-        for text in exploration.map(Exploration::warnings).unwrap_or_default() {
+        let untested = exploration.map_or_default(Exploration::untested_checks);
+        for text in exploration.map_or_default(Exploration::warnings) {
             journal.add_warning(Reason::ExplorationGap, &text);
         }
         untested.iter().for_each(|text| journal.add_limit(Reason::ExplorationGap, text));
@@ -419,8 +419,7 @@ impl Search<'_> {
     /// Counts a case, and keeps it if it is a new finding.
     fn record(&self, position: Option<u64>, findings: Vec<Finding>, observed: &mut Observation) {
         let nodes = observed.case.spec.nodes;
-        let lines =
-            observed.run.as_ref().map(|run| suspicious::in_run(run, nodes)).unwrap_or_default();
+        let lines = observed.run.as_ref().map_or_default(|run| suspicious::in_run(run, nodes));
         let wants_lines = observed.run.is_some() && self.journal().ordinary_lines.wants_more();
         let ordinary = wants_lines.then(|| OrdinaryLines::read(observed)).flatten();
         let journal = &mut *self.journal();

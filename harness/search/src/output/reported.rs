@@ -304,8 +304,7 @@ impl Reported {
         (row.command, row.file) = (format!("tribunal verify {id}"), file.display().to_string());
         let is_deeper = is_set_aside(directory) && finding.is_run_in_store();
         let run = finding.run_path(Path::new(if is_deeper { ".." } else { "" }));
-        row.report =
-            run.map(|run| run.join("report.html")).unwrap_or_default().display().to_string();
+        row.report = run.map_or_default(|run| run.join("report.html")).display().to_string();
         let original = finding.replaced_original_run().into_iter();
         row.similar_reports =
             original.chain(&finding.similar_runs).map(|run| format!("{run}/report.html")).collect();
@@ -396,8 +395,7 @@ impl Journal {
         if let Some(record) = self.earlier.iter().flatten().find(|it| it.id == found.id) {
             found.state = record.fixed.as_ref().map_or(State::Ongoing, |_| State::Returned);
             found.first_seen = record.first.clone();
-            let fixed =
-                record.fixed.as_ref().map(|it| format!("; fixed on {it}")).unwrap_or_default();
+            let fixed = record.fixed.as_ref().map_or_default(|it| format!("; fixed on {it}"));
             found.remarks.insert(
                 0,
                 format!("First seen on {}; last seen on {}{fixed}.", record.first, record.last),

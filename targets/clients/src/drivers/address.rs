@@ -46,7 +46,7 @@ impl NodeUrl {
         seat: Seat<'_>,
     ) -> Result<Self, AddressError> {
         let place = |name: &str, argument: Option<&str>| {
-            let argument = argument.map(|argument| format!(":{argument}")).unwrap_or_default();
+            let argument = argument.map_or_default(|argument| format!(":{argument}"));
             seat.fill(&format!("{{{name}{argument}}}")).ok()
         };
         Self::parse(template, schemes, seat.nodes[seat.me].ip(), &place)

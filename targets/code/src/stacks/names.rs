@@ -64,7 +64,7 @@ fn name_in_module(
     let is_go = go_version(&elf).is_some();
     let go = is_go.then(|| go_table(&elf)).flatten();
     let frames_at = |address: u64| {
-        let mut frames = dwarf.as_ref().map(|it| from_dwarf(it, address)).unwrap_or_default();
+        let mut frames = dwarf.as_ref().map_or_default(|it| from_dwarf(it, address));
         if frames.is_empty() {
             frames.push(go.as_ref().and_then(|it| from_go_table(it, address)).unwrap_or_default());
         }

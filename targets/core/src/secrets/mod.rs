@@ -54,7 +54,7 @@ impl Registry {
 
     fn add(&self, values: impl IntoIterator<Item = String>) {
         let mut known = self.0.write().unwrap_or_else(PoisonError::into_inner);
-        let mut all = known.as_ref().map(|secrets| secrets.values.clone()).unwrap_or_default();
+        let mut all = known.as_ref().map_or_default(|secrets| secrets.values.clone());
         all.extend(values);
         *known = Secrets::new(all).map(Arc::new);
     }

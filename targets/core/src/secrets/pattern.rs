@@ -67,7 +67,7 @@ impl Pattern {
 
     pub(super) fn match_start(&self, input: &[u8], end: End) -> Match {
         // Several spellings may fit, such as `%` and `%25`, so all ends so far are followed.
-        let mut ends = smallvec::SmallVec::<[usize; 4]>::from_slice(&[0]);
+        let mut ends = smallvec::SmallVec::<usize, 4>::from([0]);
         let mut masked = 0;
         for (matched, spellings) in self.characters.iter().enumerate() {
             let mut next = smallvec::SmallVec::new();

@@ -105,7 +105,7 @@ mod tests {
             "client": {"http": "http://{ip}:80", "read": read, "write": {"send": "PUT /{key}"}},
         }))
         .unwrap();
-        file.check().err().map(|error| error.to_string()).unwrap_or_default()
+        file.check().err().map_or_default(|error| error.to_string())
     }
 
     fn step(uses: &str, saves: &str) -> Value {

@@ -280,7 +280,7 @@ impl Operator {
     fn addresses_and_data(&self, step: &Step, node: NodeId) -> (Vec<SocketAddr>, String) {
         let nodes = if step.run.is_some() { self.addresses_at(node) } else { self.book.all() };
         let shell = self.shells[usize::from(node.0)].as_ref();
-        (nodes, shell.map(|shell| shell.data_directory()).unwrap_or_default())
+        (nodes, shell.map_or_default(|shell| shell.data_directory()))
     }
 
     /// The same with the placeholders of `subject`, except for `{data}`.

@@ -86,7 +86,7 @@ impl Plan {
             Ok((Err(error), output)) => (Err(error.to_string()), Some(output)),
             Err(_) => (Err("timeout".into()), self.kill(&execution, &scratch, &finished)),
         };
-        let (last_line, mut findings) = output.map(|mut it| it.finish()).unwrap_or_default();
+        let (last_line, mut findings) = output.map_or_default(|mut it| it.finish());
         findings.extend(self.retire(scratch));
         let mut failures: Vec<&str> = findings.iter().filter_map(Finding::failure).collect();
         failures.dedup();

@@ -109,8 +109,8 @@ impl Settings {
         let Self { set_at_ns, ahead_ns, rate, period_ns, strobe_ns, floor_ns, never_back } = self;
         let words = [set_at_ns, ahead_ns, rate, period_ns, strobe_ns, floor_ns, never_back, 0_i64];
         let mut bytes = [0; BYTES];
-        for (place, word) in bytes.chunks_exact_mut(8).zip(words) {
-            place.copy_from_slice(&word.to_le_bytes());
+        for (place, word) in bytes.as_chunks_mut::<8>().0.iter_mut().zip(words) {
+            *place = word.to_le_bytes();
         }
         bytes
     }
@@ -118,8 +118,8 @@ impl Settings {
     /// As the instructions find it.
     pub(super) fn from_bytes(bytes: &[u8; BYTES]) -> Self {
         let mut words = [0_i64; WORDS];
-        for (word, place) in words.iter_mut().zip(bytes.chunks_exact(8)) {
-            *word = place.try_into().map_or(0, i64::from_le_bytes);
+        for (word, place) in words.iter_mut().zip(bytes.as_chunks::<8>().0) {
+            *word = i64::from_le_bytes(*place);
         }
         let [set_at_ns, ahead_ns, rate, period_ns, strobe_ns, floor_ns, never_back, _] = words;
         Self { set_at_ns, ahead_ns, rate, period_ns, strobe_ns, floor_ns, never_back }

@@ -30,6 +30,7 @@ pub(super) fn may_have_ranged_sync(thread: &Path) -> bool {
         Some(entries)
     };
     // The offset is at byte 8 of an entry, and the length at byte 24.
-    let is_ranged = |it: &[u8]| it[0] == OP_FSYNC && (it[8..16] != [0; 8] || it[24..28] != [0; 4]);
-    rings.map(read).any(|ring| ring.is_none_or(|it| it.chunks_exact(ENTRY_BYTES).any(is_ranged)))
+    let is_ranged =
+        |it: &[u8; ENTRY_BYTES]| it[0] == OP_FSYNC && (it[8..16] != [0; 8] || it[24..28] != [0; 4]);
+    rings.map(read).any(|ring| ring.is_none_or(|it| it.as_chunks().0.iter().any(is_ranged)))
 }

@@ -15,12 +15,14 @@ use crate::clock::UNNAMED_PREFIX;
 use crate::sys::is_thread_of;
 use checkers_core::value_path::marker::Marker;
 use fuser::{
-    Errno, FileAttr, FileHandle, FileType, Filesystem, FopenFlags, Generation, INodeNo, LockOwner,
-    OpenFlags, RenameFlags, ReplyAttr, ReplyCreate, ReplyData, ReplyDirectory, ReplyEmpty,
-    ReplyEntry, ReplyOpen, ReplyStatfs, ReplyWrite, ReplyXattr, Request, TimeOrNow, WriteFlags,
+    Errno, FallocateFlags, FileAttr, FileHandle, FileType, Filesystem, FopenFlags, Generation,
+    INodeNo, InitFlags, LockOwner, Mode, OpenFlags, Owner, RenameFlags, ReplyAttr, ReplyCreate,
+    ReplyData, ReplyDirectory, ReplyEmpty, ReplyEntry, ReplyOpen, ReplyStatfs, ReplyWrite,
+    ReplyXattr, Request, SecurityContext, SetAttr, TimeOrNow, WriteFlags, XattrFlags,
 };
 use inodes::{Inodes, Name};
 use nix::libc;
+use nix::sys::stat::SFlag;
 use std::collections::{HashMap, HashSet};
 use std::ffi::{OsStr, OsString};
 use std::fs::{self, File, Metadata, OpenOptions, Permissions};
@@ -87,14 +89,8 @@ pub(super) struct Server {
 #[derive(Clone, Copy)]
 struct Caller {
     thread: u32,
-    uid: u32,
-    gid: u32,
-}
-
-impl Caller {
-    fn of(request: &Request) -> Self {
-        Self { thread: request.pid(), uid: request.uid(), gid: request.gid() }
-    }
+    /// The owner of the new file. A hard link creates no file, and keeps the owner.
+    owner: Option<Owner>,
 }
 
 /// Answers with what was found, or with the reason why not.
@@ -102,18 +98,19 @@ macro_rules! answer {
     ($reply:expr, $result:expr, $value:ident => $answer:expr) => {
         match $result {
             Ok($value) => $answer,
-            Err(error) => $reply.error(errno_for_node(error)),
+            Err(error) => $reply.error(errno_for_node(&error)),
         }
     };
 }
 
 /// The node cannot tell this server's own shortage from a fault, so the run has to know of it.
-fn errno_for_node(error: io::Error) -> Errno {
-    shortage::note(&error, "serving the files of a node");
-    if error.kind() == DISK_FULL && error.raw_os_error().is_none() {
-        return Errno::ENOSPC;
+fn errno_for_node(error: &io::Error) -> Errno {
+    shortage::note(error, "serving the files of a node");
+    match error.raw_os_error() {
+        Some(code) => Errno::from_i32(code),
+        None if error.kind() == DISK_FULL => Errno::ENOSPC,
+        None => Errno::EIO,
     }
-    error.into()
 }
 
 fn system(error: i32) -> io::Error {
@@ -242,11 +239,12 @@ impl Server {
         &self,
         request: &Request,
         (parent, name): (INodeNo, &OsStr),
+        owner: Option<Owner>,
         reply: ReplyEntry,
         make: impl FnOnce(&Self, &Path) -> io::Result<()> + Send + 'static,
     ) {
         let watched = self.watched_path(self.inode(parent), Some(name));
-        let (caller, name) = (Caller::of(request), name.to_owned());
+        let (caller, name) = (Caller { thread: request.pid(), owner }, name.to_owned());
         let create =
             move |server: &Self| server.make(caller, parent, &name, |place| make(server, place));
         self.intercept(request, FileOperation::Create, watched, create, |result| {
@@ -270,7 +268,9 @@ impl Server {
             disk.log.note_helper();
         }
         disk.log.note_created((&folder, name))?;
-        own(&place, caller)?;
+        if let Some(owner) = caller.owner {
+            own(&place, owner)?;
+        }
         self.entry(parent, name)
     }
 
@@ -325,7 +325,7 @@ fn number(file: &File) -> io::Result<u64> {
 }
 
 /// Gives what this program made to the user who asked for it.
-fn own(place: &Path, Caller { uid, gid, .. }: Caller) -> io::Result<()> {
+fn own(place: &Path, Owner { uid, gid, .. }: Owner) -> io::Result<()> {
     let metadata = fs::symlink_metadata(place)?;
     if (metadata.uid(), metadata.gid()) == (uid, gid) {
         return Ok(());
@@ -391,7 +391,10 @@ fn acknowledge(reply: ReplyEmpty) -> impl FnOnce(io::Result<()>) + Send + 'stati
 impl Filesystem for Server {
     fn init(&mut self, _: &Request, config: &mut fuser::KernelConfig) -> io::Result<()> {
         // Without this, the kernel asks for a file's capabilities before every write.
-        let _ = config.add_capabilities(fuser::InitFlags::FUSE_HANDLE_KILLPRIV_V2);
+        let _ = config.add_capabilities(InitFlags::FUSE_HANDLE_KILLPRIV_V2);
+        // The parts of a large direct write must arrive in order, so that a run repeats and a
+        // synchronous write has one range.
+        config.remove_capabilities(InitFlags::FUSE_ASYNC_DIO);
         Ok(())
     }
 
@@ -401,11 +404,12 @@ impl Filesystem for Server {
         inode: INodeNo,
         name: &OsStr,
         value: &[u8],
-        flags: i32,
+        flags: XattrFlags,
         _: u32,
+        _: bool,
         reply: ReplyEmpty,
     ) {
-        match self.set_attribute(inode, name, Some((value, flags))) {
+        match self.set_attribute(inode, name, Some((value, flags.bits()))) {
             // A file has little room for attributes, however much space is free.
             Err(error) if error.raw_os_error() == Some(libc::ENOSPC) => reply.error(error.into()),
             result => acknowledge(reply)(result),
@@ -443,25 +447,16 @@ impl Filesystem for Server {
         &self,
         request: &Request,
         inode: INodeNo,
-        mode: Option<u32>,
-        uid: Option<u32>,
-        gid: Option<u32>,
-        size: Option<u64>,
-        _: Option<TimeOrNow>,
-        modified: Option<TimeOrNow>,
-        _: Option<SystemTime>,
+        SetAttr { mode, uid, gid, size, mtime: modified, .. }: SetAttr,
         handle: Option<FileHandle>,
-        _: Option<SystemTime>,
-        _: Option<SystemTime>,
-        _: Option<SystemTime>,
-        _: Option<fuser::BsdFileFlags>,
+        _: bool,
         reply: ReplyAttr,
     ) {
         let watched = size.and_then(|_| self.watched_path(self.inode(inode), None));
         let set = move |server: &Self| {
             let file = server.inode(inode)?;
             if let Some(mode) = mode {
-                fs::set_permissions(path(&file), Permissions::from_mode(mode & 0o7777))?;
+                fs::set_permissions(path(&file), Permissions::from_mode(mode.bits().into()))?;
             }
             if uid.is_some() || gid.is_some() {
                 chown(path(&file), uid, gid)?;
@@ -494,18 +489,29 @@ impl Filesystem for Server {
         request: &Request,
         parent: INodeNo,
         name: &OsStr,
-        mode: u32,
+        kind: FileType,
+        mode: Mode,
+        _: Mode,
         _: u32,
-        _: u32,
+        owner: Owner,
+        _: &[SecurityContext<'_>],
         reply: ReplyEntry,
     ) {
+        let kind = match kind {
+            FileType::BlockDevice => SFlag::S_IFBLK,
+            FileType::CharDevice => SFlag::S_IFCHR,
+            FileType::Directory => SFlag::S_IFDIR,
+            FileType::NamedPipe => SFlag::S_IFIFO,
+            FileType::RegularFile => SFlag::S_IFREG,
+            FileType::Socket => SFlag::S_IFSOCK,
+            FileType::Symlink => SFlag::S_IFLNK,
+        };
         let make = move |_: &Self, place: &Path| {
-            let kind = nix::sys::stat::SFlag::from_bits_truncate(mode & libc::S_IFMT);
-            let mode = nix::sys::stat::Mode::from_bits_truncate(mode);
+            let mode = nix::sys::stat::Mode::from_bits_truncate(mode.bits().into());
             nix::sys::stat::mknod(place, kind, mode, 0)?;
             undo_umask(place, mode.bits())
         };
-        self.create_name(request, (parent, name), reply, make);
+        self.create_name(request, (parent, name), Some(owner), reply, make);
     }
 
     fn mkdir(
@@ -513,15 +519,18 @@ impl Filesystem for Server {
         request: &Request,
         parent: INodeNo,
         name: &OsStr,
-        mode: u32,
-        _: u32,
+        mode: Mode,
+        _: Mode,
+        owner: Owner,
+        _: &[SecurityContext<'_>],
         reply: ReplyEntry,
     ) {
+        let mode = u32::from(mode.bits());
         let make = move |_: &Self, place: &Path| {
             fs::DirBuilder::new().mode(mode).create(place)?;
             undo_umask(place, mode)
         };
-        self.create_name(request, (parent, name), reply, make);
+        self.create_name(request, (parent, name), Some(owner), reply, make);
     }
 
     fn symlink(
@@ -530,11 +539,13 @@ impl Filesystem for Server {
         parent: INodeNo,
         name: &OsStr,
         target: &Path,
+        owner: Owner,
+        _: &[SecurityContext<'_>],
         reply: ReplyEntry,
     ) {
         let target = target.to_owned();
         let make = |_: &Self, place: &Path| symlink(target, place);
-        self.create_name(request, (parent, name), reply, make);
+        self.create_name(request, (parent, name), Some(owner), reply, make);
     }
 
     fn link(
@@ -552,7 +563,7 @@ impl Filesystem for Server {
             nix::unistd::linkat(here, &path(&file), here, place, follow)?;
             Ok(())
         };
-        self.create_name(request, (parent, name), reply, make);
+        self.create_name(request, (parent, name), None, reply, make);
     }
 
     fn unlink(&self, request: &Request, parent: INodeNo, name: &OsStr, reply: ReplyEmpty) {
@@ -573,6 +584,7 @@ impl Filesystem for Server {
         new_parent: INodeNo,
         new_name: &OsStr,
         flags: RenameFlags,
+        _: Option<Owner>,
         reply: ReplyEmpty,
     ) {
         let watched = self.watched_path(self.inode(new_parent), Some(new_name));
@@ -583,7 +595,7 @@ impl Filesystem for Server {
         self.intercept(request, FileOperation::Rename, watched, rename, acknowledge(reply));
     }
 
-    fn open(&self, request: &Request, inode: INodeNo, flags: OpenFlags, reply: ReplyOpen) {
+    fn open(&self, request: &Request, inode: INodeNo, flags: OpenFlags, _: bool, reply: ReplyOpen) {
         let watched = self.watched_path(self.inode(inode), None);
         let open = move |server: &Self| {
             let file = server.inode(inode)?;
@@ -603,14 +615,18 @@ impl Filesystem for Server {
         request: &Request,
         parent: INodeNo,
         name: &OsStr,
-        mode: u32,
-        _: u32,
-        flags: i32,
+        mode: Mode,
+        _: Mode,
+        flags: OpenFlags,
+        _: bool,
+        owner: Owner,
+        _: &[SecurityContext<'_>],
         reply: ReplyCreate,
     ) {
         let is_unnamed = name.as_encoded_bytes().starts_with(UNNAMED_PREFIX.as_bytes());
         let watched = self.watched_path(self.inode(parent), Some(name)).filter(|_| !is_unnamed);
-        let (caller, name) = (Caller::of(request), name.to_owned());
+        let caller = Caller { thread: request.pid(), owner: Some(owner) };
+        let (name, mode, flags) = (name.to_owned(), u32::from(mode.bits()), flags.0);
         let create = move |server: &Self| {
             if is_unnamed {
                 return server.create_unnamed(parent, mode, flags);
@@ -762,9 +778,10 @@ impl Filesystem for Server {
         handle: FileHandle,
         offset: u64,
         length: u64,
-        mode: i32,
+        mode: FallocateFlags,
         reply: ReplyEmpty,
     ) {
+        let mode = mode.bits();
         let watched = self.watched_path(self.opened(handle), None);
         let allocate = move |server: &Self| {
             let file = server.opened(handle)?;

@@ -42,7 +42,7 @@ pub(crate) fn addresses(packet: &[u8]) -> Option<(Ipv4Addr, Ipv4Addr)> {
         let octets: [u8; 4] = packet.get(ip + at..ip + at + 4)?.try_into().ok()?;
         Some(octets.into())
     };
-    Some((address(12)?, address(16)?)).filter(|_| is_ipv4)
+    is_ipv4.then_some((address(12)?, address(16)?))
 }
 
 /// The destination port of a packet that opens a TCP connection.

@@ -42,12 +42,12 @@ pub fn examine(tag: &str) -> Vec<Finding> {
         return findings;
     }
     let image = image::ensure(&engine);
-    let name = image.as_ref().map(Clone::clone).unwrap_or_default();
+    let name = image.as_ref().map_or_default(Clone::clone);
     if !add("image", "the controller and every node", image) {
         return findings;
     }
     let made = sandbox(&engine, &name, tag);
-    let id = made.as_ref().map(Clone::clone).unwrap_or_default();
+    let id = made.as_ref().map_or_default(Clone::clone);
     let namespace = made.and_then(|id| {
         let known = engine.inspect(&id)?;
         Ok(known["NetworkSettings"]["SandboxKey"].as_str().unwrap_or("not reported").to_owned())

@@ -201,7 +201,7 @@ impl Place for PodPlace {
     }
 
     fn take_child_exits(&mut self) -> Vec<ChildExit> {
-        self.agent().map(|it| it.agent.take_child_exits()).unwrap_or_default()
+        self.agent().map_or_default(|it| it.agent.take_child_exits())
     }
 
     fn let_go(&mut self) {

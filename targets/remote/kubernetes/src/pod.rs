@@ -32,7 +32,7 @@ pub(super) fn text(value: &Value) -> &str {
 }
 
 pub(super) fn items(value: &Value) -> &[Value] {
-    value.as_array().map(Vec::as_slice).unwrap_or_default()
+    value.as_array().map_or_default(Vec::as_slice)
 }
 
 fn named<'a>(list: &'a Value, name: &str) -> &'a Value {

@@ -116,7 +116,7 @@ impl Known {
             // It reads hashed names, too.
             let mut command = Command::new("ssh-keygen");
             let found = command.args(["-F", &self.key_name(), "-f"]).arg(file).output();
-            let found = found.map(|found| found.stdout).unwrap_or_default();
+            let found = found.map_or_default(|found| found.stdout);
             types.extend(types_in(&String::from_utf8_lossy(&found)));
         }
         types

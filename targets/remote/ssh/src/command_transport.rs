@@ -87,7 +87,7 @@ impl Transport for CommandTransport {
 
     fn start(self: Box<Self>, script: &str, tunnel: Option<Tunnel>) -> io::Result<UnixStream> {
         let control = tunnel.as_ref().map(|_| ControlSocket::create()).transpose()?;
-        let options = control.as_ref().map(ControlSocket::master_options).unwrap_or_default();
+        let options = control.as_ref().map_or_default(ControlSocket::master_options);
         let (near, far) = UnixStream::pair()?;
         let mut command = self.command(&options, script)?;
         command.stdin(OwnedFd::from(far.try_clone()?)).stdout(OwnedFd::from(far.try_clone()?));

@@ -3,7 +3,7 @@
 use smallvec::SmallVec;
 
 /// One value for each node. Clusters of the usual sizes need no allocation.
-pub(crate) type PerNode<T> = SmallVec<[T; 8]>;
+pub(crate) type PerNode<T> = SmallVec<T, 8>;
 
 /// How many of so many nodes make a majority.
 pub fn majority(nodes: usize) -> usize {

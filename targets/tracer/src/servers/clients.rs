@@ -135,7 +135,7 @@ impl ServerWorld {
         if self.has_failed() {
             return self.clients.abandon(&mut self.completed);
         }
-        let key = op.key.map(|key| format!(" key {key}")).unwrap_or_default();
+        let key = op.key.map_or_default(|key| format!(" key {key}"));
         self.trace_client(client, node, true, format_args!("{}{key} {}", op.f, op.value));
         if self.exchanges_lines() {
             return self.send_request(client, node, op);

@@ -126,7 +126,7 @@ fn read_all(mut events: Events<impl BufRead>, format: Format) -> Result<Reading,
         Source::Maps(_) | Source::Log(_) => events.rules().and_then(Rules::final_from),
     };
     history.assumptions = events.assumptions();
-    history.clients = events.rules().map(|rules| rules.clients.clone()).unwrap_or_default();
+    history.clients = events.rules().map_or_default(|rules| rules.clients.clone());
     history.take_noted(events.processes());
     history.symbols = events.into_symbols();
     Ok(Reading { history, torn, remarks, lines: lines.listed })

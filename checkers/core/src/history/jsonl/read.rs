@@ -518,8 +518,7 @@ impl Parser {
             let all: BTreeMap<String, &RawValue> = serde_json::from_slice(line).unwrap_or_default();
             let json = |raw: &RawValue| Datum::from_json_text(raw.get()).to_json();
             for (name, raw) in all.iter().filter(|it| is_operand(it.0.as_bytes())) {
-                let (f, value) =
-                    (self.symbols.text(event.f), fields.value.map(json).unwrap_or_default());
+                let (f, value) = (self.symbols.text(event.f), fields.value.map_or_default(json));
                 self.assumptions.note_beside_value(event.kind, f, &value, name, json(raw));
             }
             for (name, raw) in all.iter().filter(|it| !FIELD_NAMES.contains(&&**it.0)) {

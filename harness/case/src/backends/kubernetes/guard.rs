@@ -161,7 +161,7 @@ impl Guard for NamespaceGuard {
     fn abandon(&self, _: &RunDir) {}
 
     fn finish(&self, _: &RunDir, is_healed: &mut bool) -> Vec<String> {
-        let problems = self.workload().map(Workload::problems).unwrap_or_default();
+        let problems = self.workload().map_or_default(Workload::problems);
         // Whatever a fault does in a pod ends with its agent.
         *is_healed |= problems.is_empty();
         self.is_degraded.store(!*is_healed, Ordering::Relaxed);
@@ -170,6 +170,6 @@ impl Guard for NamespaceGuard {
     }
 
     fn notes(&self) -> Vec<String> {
-        self.workload().map(Workload::notes).unwrap_or_default()
+        self.workload().map_or_default(Workload::notes)
     }
 }

@@ -315,7 +315,7 @@ impl Inventory {
     /// # Errors
     /// The window is closed.
     pub fn is_open_now(&self) -> Result<(), Failure> {
-        let now = jiff::Zoned::now().time();
+        let now = jiff::ZonedDateTime::now().time();
         let Some((from, until)) = self.window.filter(|window| !is_within(now, *window)) else {
             return Ok(());
         };

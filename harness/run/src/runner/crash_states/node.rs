@@ -144,6 +144,6 @@ impl NodeDriver for SimulatedNodes<'_> {
     }
 
     fn last_log_lines(&mut self, node: NodeId) -> Vec<String> {
-        self.world.servers().map(|it| node_logs::last_lines_of(it.log(node))).unwrap_or_default()
+        self.world.servers().map_or_default(|it| node_logs::last_lines_of(it.log(node)))
     }
 }

@@ -388,7 +388,7 @@ impl<'a> Views<'a> {
             return Ok(());
         };
         let late = self.observer.indeterminate_change(history_of(driver));
-        let reads = self.earlier.take().map(|it| it.reads).unwrap_or_default();
+        let reads = self.earlier.take().map_or_default(|it| it.reads);
         // The repetition may stop at another problem, which must not hide this one.
         let is_confirmed =
             self.repeat(driver, (interlude, &difference), read, (age, late.is_some())).await;

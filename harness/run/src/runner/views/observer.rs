@@ -153,7 +153,7 @@ impl<'a> Observer<'a> {
         self.written_ns = driver.now_ns();
         let ((_, event), history) =
             (completed.first().ok_or(Stop::CutShort)?, driver.parts().1.history());
-        let error = || event.error.map(|it| history.text(it)).unwrap_or_default().to_owned().into();
+        let error = || event.error.map_or_default(|it| history.text(it)).to_owned().into();
         Ok(match event.kind {
             EventType::Ok => Outcome::Ok(history.datum(event.value)),
             EventType::Fail => Outcome::Fail(error()),
@@ -206,7 +206,7 @@ impl<'a> Observer<'a> {
                     record.exceeded_limit = Some("timeout".to_owned());
                     Answer::Timeout
                 } else {
-                    let error = event.error.map(|it| history.text(it)).unwrap_or_default();
+                    let error = event.error.map_or_default(|it| history.text(it));
                     if error.ends_with(TOO_LONG) {
                         record.exceeded_limit = Some(error.to_owned());
                     }
@@ -395,7 +395,7 @@ impl<'a> Observer<'a> {
         };
         Difference {
             call: self.describe(read),
-            path: first.map(Mismatch::pointer).unwrap_or_default(),
+            path: first.map_or_default(Mismatch::pointer),
             field: field.map(|name| quoted(name, 60)),
             sides: sides.map(side),
             transition: None,
@@ -418,7 +418,7 @@ impl<'a> Observer<'a> {
 
     fn describe(&self, op: &Op) -> String {
         let file = self.case.system.configuration.map(|it| &it.description);
-        let text = file.map(|it| it.describe_call(op.f, &op.value.to_json())).unwrap_or_default();
+        let text = file.map_or_default(|it| it.describe_call(op.f, &op.value.to_json()));
         quoted(&targets_core::secrets::mask(&text), 1000)
     }
 

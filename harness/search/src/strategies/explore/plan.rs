@@ -55,7 +55,7 @@ impl Exploration {
             Verdict::Unknown { why } => Some(why.clone()),
             _ => None,
         });
-        let test = baseline.attempt.as_ref().map(|it| it.test.clone()).unwrap_or_default();
+        let test = baseline.attempt.as_ref().map_or_default(|it| it.test.clone());
         if baseline.has_failed() {
             return Err(Refusal::Violation);
         } else if self.repeats_failed_baseline(&test, first.is_some())? {

@@ -217,7 +217,7 @@ impl RealCluster {
     }
 
     fn update_tracer(&mut self, node: NodeId) -> Result<(), CodeError> {
-        let calls = self.hub().map(|hub| hub.awaited_calls(node)).unwrap_or_default();
+        let calls = self.hub().map_or_default(|hub| hub.awaited_calls(node));
         let has_fired = !calls.is_empty() && self.hub().is_some_and(|hub| hub.has_fired(node));
         let runs = self.nodes[usize::from(node.0)].child().is_some();
         let (has_coverage, tracing) = (self.code.coverage.is_some(), self.code.node(node));
@@ -234,7 +234,7 @@ impl RealCluster {
         tracing.tasks = Some(tasks.clone());
         let (job, functions, result) = self.job_for(node, &tasks);
         if job.profiles || !job.probes.is_empty() || has_coverage {
-            let hub = self.events.as_ref().map(|(hub, _)| Arc::downgrade(hub)).unwrap_or_default();
+            let hub = self.events.as_ref().map_or_default(|(hub, _)| Arc::downgrade(hub));
             let (nursery, tracing) = (self.nursery()?, self.code.node(node));
             tracing.has_parked |= job.probes.iter().any(|it| it.site.parking.is_some());
             let recipient =
@@ -279,9 +279,9 @@ impl RealCluster {
 
     fn processes_of(&self, node: NodeId) -> Vec<i32> {
         let local = self.nursery().ok().zip(self.nodes[usize::from(node.0)].child());
-        local
-            .map(|(nursery, pid)| relatives::by_memory(&nursery.process_directory(), pid))
-            .unwrap_or_default()
+        local.map_or_default(|(nursery, pid)| {
+            relatives::by_memory(&nursery.process_directory(), pid)
+        })
     }
 
     /// That of its largest process, since the others are usually wrappers.

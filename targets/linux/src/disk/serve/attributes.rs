@@ -48,7 +48,7 @@ impl Server {
             Ok(bytes) if size == 0 => reply.size(bytes.len() as u32),
             Ok(bytes) if bytes.len() <= size as usize => reply.data(&bytes),
             Ok(_) => reply.error(fuser::Errno::ERANGE),
-            Err(error) => reply.error(errno_for_node(error)),
+            Err(error) => reply.error(errno_for_node(&error)),
         }
     }
 

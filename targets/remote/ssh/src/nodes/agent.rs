@@ -274,10 +274,9 @@ impl Occupant {
 
     fn pids(&self) -> Vec<i32> {
         match self {
-            Self::Own(node) => node
-                .child()
-                .map(|pid| discovery::with_descendants(&[pid.as_raw()]))
-                .unwrap_or_default(),
+            Self::Own(node) => {
+                node.child().map_or_default(|pid| discovery::with_descendants(&[pid.as_raw()]))
+            }
             Self::Service(service) => service.pids().to_vec(),
             Self::Container(container) => container.pids(),
         }

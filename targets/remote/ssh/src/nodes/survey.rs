@@ -51,8 +51,7 @@ pub(super) fn survey(
     let ports = if service.ports.is_empty() { ports_of(&pids)? } else { service.ports.clone() };
     // A container has a table of its own.
     let mut sockets = discovery::sockets("self");
-    sockets
-        .extend(pids.first().map(|pid| discovery::sockets(&pid.to_string())).unwrap_or_default());
+    sockets.extend(pids.first().map_or_default(|pid| discovery::sockets(&pid.to_string())));
     let is_container = matches!(selector, Selector::Container(_));
     sockets.retain(|it| {
         let port = it.local.port();

@@ -150,7 +150,7 @@ impl FileStore {
         if copy.is_some_and(|copy| copy.fence > version || copy.version >= Some(version)) {
             return;
         }
-        let records = copy.map(|copy| copy.records.clone()).unwrap_or_default();
+        let records = copy.map_or_default(|copy| copy.records.clone());
         self.write(step, Record::Copy(id, version, records.clone()));
         let others = copies.into_iter().filter(|node| *node != self.me);
         let others: VecMap<_, _> = others.map(|node| (node, None)).collect();

@@ -159,7 +159,7 @@ impl Asked {
         bug: Option<Bug>,
     ) -> Decision {
         let is_settled = found.is_settled();
-        let newest = found.newest.map(|accepted| accepted.proposal).unwrap_or_default();
+        let newest = found.newest.map_or_default(|accepted| accepted.proposal);
         let held = match (bug, self.change) {
             (Some(Bug::OwnValueFirst), Change::Decide(_)) => None,
             _ => newest.value,

@@ -314,7 +314,7 @@ impl SetnxLock {
 
     /// Tells every server of a call the same.
     fn tell_all(&mut self, step: &mut Step<'_>, number: CallId, command: Command) {
-        let servers = self.calls.get(number).map(|call| call.servers.clone()).unwrap_or_default();
+        let servers = self.calls.get(number).map_or_default(|call| call.servers.clone());
         for server in servers {
             self.tell(step, number, server, command);
         }

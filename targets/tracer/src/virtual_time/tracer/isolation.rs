@@ -13,7 +13,6 @@ use nix::sys::signal::{Signal, raise};
 use nix::sys::stat::{Mode, UtimensatFlags, utimensat};
 use nix::sys::time::TimeSpec;
 use nix::unistd::{self, getegid, geteuid};
-use std::convert::Infallible;
 use std::ffi::CString;
 use std::os::fd::BorrowedFd;
 use std::os::unix::fs::{MetadataExt, PermissionsExt};
@@ -48,7 +47,7 @@ pub(super) fn enter_namespaces() -> Result<(), MachineError> {
     kinds.set(CloneFlags::CLONE_NEWUSER, !user.is_root());
     let facts = Facts::read();
     let explain = |piece, errno| {
-        MachineError::Namespaces(Refused::explain(piece, "", errno, &facts).to_string())
+        MachineError::Namespaces(Refused::from_errno(piece, "", errno, &facts).to_string())
     };
     let first = if user.is_root() { Piece::ProcessNamespace } else { Piece::UserNamespace };
     unshare(kinds).map_err(|errno| explain(first, errno))?;
@@ -157,7 +156,7 @@ pub(super) fn fork_program(
     sys::exit_now(127)
 }
 
-fn execute(process: &ProcessSpec) -> io::Result<Infallible> {
+fn execute(process: &ProcessSpec) -> io::Result<!> {
     let strings = |texts: &[String]| -> io::Result<Vec<CString>> {
         texts.iter().map(|text| Ok(CString::new(text.as_str())?)).collect()
     };
@@ -178,7 +177,8 @@ fn execute(process: &ProcessSpec) -> io::Result<Infallible> {
     let refused = |what| move |errno| io::Error::other(MachineError::refused(what)(errno));
     sys::forget_origin().map_err(refused("fixed addresses"))?;
     sys::trap_calls_except(policy::native_calls()).map_err(refused("seccomp"))?;
-    Ok(unistd::execve(&program, &words, &environment)?)
+    let Err(errno) = unistd::execve(&program, &words, &environment);
+    Err(errno.into())
 }
 
 /// Also gives that user the node's data directory and configuration files.
