@@ -91,6 +91,25 @@ fn a_seed_changed_at_random_is_survived_by_every_reader() {
     assert!(accepted > MUTATIONS, "{accepted} changed histories were accepted");
 }
 
+#[test]
+fn the_hint_about_a_wrapped_history_names_only_short_and_plain_fields() {
+    let refusal = |names: &[&str]| {
+        let fields: Vec<_> = names.iter().map(|name| format!(r#""{name}":[{{}}]"#)).collect();
+        let file = format!("{{{}}}", fields.join(","));
+        assert_eq!(survive::format(file.as_bytes(), Format::Json), None);
+        let reading = import::read(file.as_bytes(), "file", Format::Json, ImportOptions::default());
+        reading.expect_err("a wrapped history is refused").to_string()
+    };
+    let command = r#"jq '."events"' FILE"#;
+    assert!(refusal(&["events"]).contains(command));
+    for name in ["\u{1b}".repeat(30), "x".repeat(41), "'; touch x; '".to_owned()] {
+        assert!(!refusal(&[&name]).contains("jq"), "{name:?}");
+        assert!(refusal(&["events", &name]).contains(command), "{name:?}");
+    }
+    let long_names = ["a", "b", "c", "d", "e"].map(|letter| letter.repeat(40));
+    assert!(refusal(&long_names.each_ref().map(String::as_str)).contains("jq"));
+}
+
 /// One byte another, a piece gone, a piece twice, or a piece of any seed put in.
 fn change(bytes: &mut Vec<u8>, seeds: &[(String, Format, Vec<u8>)], random: &mut Random) {
     if bytes.is_empty() {

@@ -25,7 +25,6 @@ use crate::history::jsonl::fast::{self, Values};
 use crate::history::jsonl::order::Order;
 use crate::history::nil::{self, NilAnswer};
 use crate::history::outcome::is_outcome_field;
-use crate::history::quote::quote;
 use crate::history::{Datum, Event, EventType, Process};
 use std::io::BufRead;
 
@@ -225,13 +224,20 @@ impl<R: BufRead> MapEvents<R> {
         Some(format!("if the history is the list in the field {fields}, pass only that list{how}"))
     }
 
-    /// Remembers a field if the value that begins with this token is a list of maps.
+    /// Remembers a field if the value that begins with this token is a list of maps. The hint puts
+    /// the name into a shell command, so a name that is long or needs escaping is left out.
     fn note_list(&mut self, name: String, token: Token) {
         const NAMED_MAX: usize = 5;
+        const NAME_BYTES_MAX: usize = 40;
+        const TOTAL_BYTES_MAX: usize = 80;
+        let total_bytes = self.lists.iter().map(String::len).sum::<usize>() + name.len();
         let inside = self.forms.at_hand().get(1..).unwrap_or_default().trim_ascii_start();
         if matches!(token, Token::Open(Bracket::Vector | Bracket::List))
             && matches!(inside, [b'{' | b'#', ..])
             && self.lists.len() < NAMED_MAX
+            && name.len() <= NAME_BYTES_MAX
+            && total_bytes <= TOTAL_BYTES_MAX
+            && name.escape_debug().eq(name.chars())
         {
             self.lists.push(name);
         }
@@ -401,7 +407,7 @@ impl<R: BufRead> MapEvents<R> {
                 .transpose()?;
             let may_wrap = self.maps == Maps::Unknown && field != Field::Value;
             let name = if may_wrap { self.forms.plain_name(token) } else { None };
-            let name = name.map(|name| quote(&String::from_utf8_lossy(name)));
+            let name = name.map(|name| String::from_utf8_lossy(name).into_owned());
             let token = self.forms.value_of_key()?;
             if let Some(name) = name {
                 self.note_list(name, token);
