@@ -12,6 +12,7 @@ import contextlib
 import functools
 import gc
 import inspect
+import itertools
 import json
 import linecache
 import os
@@ -301,7 +302,7 @@ def _join_spans(spans: list[tuple[int, int]]) -> list[tuple[int, int]]:
     starts, ends = (sorted(it) for it in zip(*spans))
     by_gap = sorted(range(1, len(spans)), key=lambda it: ends[it - 1] - starts[it])
     cuts = [0, *sorted(by_gap[: _SOURCES_MAX - 1]), len(spans)]
-    return [(starts[first], ends[after - 1]) for first, after in zip(cuts, cuts[1:])]
+    return [(starts[first], ends[after - 1]) for first, after in itertools.pairwise(cuts)]
 
 
 class _ExploredTest:
