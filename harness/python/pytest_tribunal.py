@@ -152,6 +152,9 @@ class _Exploration(pytest.Item):
         # Failures under a fault are expected, and must not reach the cache of --last-failed.
         options = [os.environ.get("PYTEST_ADDOPTS", ""), shlex.quote(f"-ocache_dir={cache}")]
         options += ["-n0"] if self.config.pluginmanager.hasplugin("xdist") else []
+        # The explored processes need this plugin too, and do not inherit the command line.
+        name = self.config.pluginmanager.get_name(sys.modules[__name__])
+        options += [f"-p{name}"] if name in self.config.getoption("plugins") else []
         path = os.pathsep.join([os.path.dirname(sys.executable), *os.get_exec_path()])
         return {**os.environ, "PATH": path, "PYTEST_ADDOPTS": " ".join(options)}
 

@@ -481,6 +481,17 @@ def test(): socket.create_connection(SERVER.getsockname()).close()";
 }
 
 #[test]
+fn a_plugin_from_the_command_line_is_loaded_in_the_explored_test() {
+    let Some(project) = Project::new() else { return };
+    let directory = project.0.path();
+    std::fs::rename(directory.join("conftest.py"), directory.join("pytest_tribunal.py")).unwrap();
+    let flags = format!("--tribunal-explore --tribunal-explore-args='{LOST_WRITE}'");
+    let line = format!("BUG=leak python3 -m pytest -p pytest_tribunal {flags}");
+    let test = "def test(stock): stock.reserve(new_item())";
+    project.run(&line, test, (1, &["only with new fixtures"]));
+}
+
+#[test]
 fn scripts_that_differ_only_in_their_hash_are_separate_calls() {
     let Some(project) = Project::new() else { return };
     let test = r#"import hashlib
