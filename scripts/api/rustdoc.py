@@ -10,7 +10,7 @@ Json = dict[str, Any]
 # The kind of an item and the path of its definition, which identify it across crates.
 Identity = tuple[str, tuple[str, ...]]
 
-FORMAT_VERSION = 57
+FORMAT_VERSION = 61
 CRATES = ("checkers", "reports", "targets", "nemesis", "workloads", "harness")
 
 # rustdoc names a foreign item by its definition, which may be in a private module. The public path
@@ -65,7 +65,7 @@ class Release:
         for name in (*CRATES, *inner):
             crate = self.crates[name] = json.loads((directory / f"{name}.json").read_text())
             if crate["format_version"] != FORMAT_VERSION:
-                raise SystemExit(f"expected rustdoc JSON {FORMAT_VERSION}, as of Rust 1.95")
+                raise SystemExit(f"expected rustdoc JSON {FORMAT_VERSION}, as of Rust 1.100")
             for key, summary in crate["paths"].items():
                 if summary["crate_id"] == 0 and key in crate["index"]:
                     identity = (summary["kind"], tuple(summary["path"]))
