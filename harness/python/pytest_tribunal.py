@@ -12,7 +12,6 @@ import contextlib
 import functools
 import gc
 import inspect
-import itertools
 import json
 import linecache
 import os
@@ -210,6 +209,14 @@ def _is_result_of_task(error: BaseException) -> bool:
     return any(getattr(it, "_exception", None) is error for it in tasks)
 
 
+def _current_thread_and_task() -> tuple[int, int]:
+    try:
+        task = sys.modules["asyncio"].current_task()
+    except (AttributeError, KeyError, RuntimeError):  # No event loop is running.
+        task = None
+    return _thread.get_ident(), id(task)
+
+
 def _related_exceptions(error: BaseException) -> list[BaseException]:
     """Returns an exception, its contexts, and the members of groups, such as a TaskGroup's."""
     found = [error]
@@ -285,6 +292,7 @@ class _LineTimes:
     def __init__(self) -> None:
         self.began_ns = 0
         self.raised_ns: int | None = None
+        self.thread_and_task: tuple[int, int] | None = None
         # One for each run: the line of a `with` or a loop does not run during its block.
         self.spans_ns: list[tuple[int, int]] = []
 
@@ -305,7 +313,7 @@ def _join_spans(spans: list[tuple[int, int]]) -> list[tuple[int, int]]:
     starts, ends = (sorted(it) for it in zip(*spans))
     by_gap = sorted(range(1, len(spans)), key=lambda it: ends[it - 1] - starts[it])
     cuts = [0, *sorted(by_gap[: _SOURCES_MAX - 1]), len(spans)]
-    return [(starts[first], ends[after - 1]) for first, after in itertools.pairwise(cuts)]
+    return [(starts[cuts[it]], ends[cuts[it + 1] - 1]) for it in range(len(cuts) - 1)]
 
 
 class _ExploredTest:
@@ -478,7 +486,7 @@ class _ExploredTest:
         if event == "exception":
             # A generator of a fixture resumes in a line that began before the body.
             times = self._line_times.setdefault((id(frame), frame.f_lineno), _LineTimes())
-            times.raised_ns = self._now_ns()
+            times.raised_ns, times.thread_and_task = self._now_ns(), _current_thread_and_task()
             self._trace_origins(frame, event, argument)
         elif event == "call" and frame.f_trace is None:
             # Unlike a coroutine that resumes, a new frame only shares the id of an earlier one.
@@ -553,11 +561,14 @@ class _ExploredTest:
         origin = min(origin, times[-1].began_ns)
         is_deferred = origin < began and (thread != own_thread or _is_result_of_task(error))
         is_assertion = isinstance(error, _ASSERTIONS)
+        # A statement that only waits for the assertion's thread or task gives it no input.
+        failed_in = times[-1].thread_and_task
+        callers = [it for it, line in zip(places, times) if line.thread_and_task == failed_in]
         return {
             "is_assertion": is_assertion,
             "began_ns": origin if is_deferred else began,
             "raised_ns": times[-1].raised_ns,
-            "sources_ns": self._source_times(places) if is_assertion else [],
+            "sources_ns": self._source_times(callers) if is_assertion else [],
         }
 
     def _end(self, has_passed: bool, error: BaseException | None) -> None:

@@ -248,6 +248,12 @@ def reserve_later(stock): time.sleep(0.2); return stock.try_reserve(new_item())
 async def reserve_in_task(stock):
     is_reserved = await asyncio.to_thread(reserve_later, stock)
     assert is_reserved
+async def check_in_task(stock):
+    stock.reserve(new_item())
+    assert not stock.has_lost_connection
+async def await_check(stock):
+    await asyncio.wait([task := asyncio.create_task(check_in_task(stock))])
+    await task
 def test(stock):
     {body}"
         )
@@ -265,7 +271,8 @@ def test(stock):
     stock.reserve(new_item())
     wait([future])
     assert future.result()";
-    for body in [in_context, in_long_loop, repeated_check, pending_future] {
+    let awaited_check = "asyncio.run(await_check(stock))";
+    for body in [in_context, in_long_loop, repeated_check, pending_future, awaited_check] {
         project.explore("swallow", LOST_WRITE, &test_with(body), (2, &["an effect is missing"]));
     }
     let awaited_futures = "futures = [ThreadPoolExecutor().submit(reserve_later, stock)]
