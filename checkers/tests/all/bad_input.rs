@@ -102,12 +102,20 @@ fn the_hint_about_a_wrapped_history_names_only_short_and_plain_fields() {
     };
     let command = r#"jq '."events"' FILE"#;
     assert!(refusal(&["events"]).contains(command));
-    for name in ["\u{1b}".repeat(30), "x".repeat(41), "'; touch x; '".to_owned()] {
+    for name in ["\u{1b}".repeat(30), "x".repeat(33), "'; touch x; '".to_owned()] {
         assert!(!refusal(&[&name]).contains("jq"), "{name:?}");
         assert!(refusal(&["events", &name]).contains(command), "{name:?}");
     }
-    let long_names = ["a", "b", "c", "d", "e"].map(|letter| letter.repeat(40));
+    let long_names = ["a", "b", "c", "d", "e"].map(|letter| letter.repeat(32));
     assert!(refusal(&long_names.each_ref().map(String::as_str)).contains("jq"));
+}
+
+#[test]
+fn a_message_stays_short_if_every_quoted_character_needs_an_escape() {
+    for character in ["\u{1c}", "\u{10ffff}"] {
+        let file = format!(r#"[{{"Input":[{{}}],"type":"{}"}}]"#, character.repeat(100));
+        assert_eq!(survive::format(file.as_bytes(), Format::Json), None);
+    }
 }
 
 /// One byte another, a piece gone, a piece twice, or a piece of any seed put in.

@@ -2,12 +2,19 @@
 
 /// The most that a message quotes of what was found, in characters.
 const CHARS_MAX: usize = 40;
+/// The escape of one character has up to ten, so the escaped text needs its own limit.
+const ESCAPED_CHARS_MAX: usize = 2 * CHARS_MAX;
 
 /// The beginning of a text, escaped.
 pub(super) fn quote(text: &str) -> String {
-    let mut quoted: String = text.chars().take(CHARS_MAX).flat_map(char::escape_debug).collect();
-    if text.chars().nth(CHARS_MAX).is_some() {
-        quoted.push_str("...");
+    let (mut quoted, mut escaped_chars) = (String::new(), 0);
+    for (index, escaped) in text.chars().map(char::escape_debug).enumerate() {
+        escaped_chars += escaped.len();
+        if index == CHARS_MAX || escaped_chars > ESCAPED_CHARS_MAX {
+            quoted.push_str("...");
+            break;
+        }
+        quoted.extend(escaped);
     }
     quoted.replace("\\\"", "\"").replace("\\'", "'")
 }

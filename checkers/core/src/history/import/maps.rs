@@ -228,8 +228,8 @@ impl<R: BufRead> MapEvents<R> {
     /// the name into a shell command, so a name that is long or needs escaping is left out.
     fn note_list(&mut self, name: String, token: Token) {
         const NAMED_MAX: usize = 5;
-        const NAME_BYTES_MAX: usize = 40;
-        const TOTAL_BYTES_MAX: usize = 80;
+        const NAME_BYTES_MAX: usize = 32;
+        const TOTAL_BYTES_MAX: usize = 64;
         let total_bytes = self.lists.iter().map(String::len).sum::<usize>() + name.len();
         let inside = self.forms.at_hand().get(1..).unwrap_or_default().trim_ascii_start();
         if matches!(token, Token::Open(Bracket::Vector | Bracket::List))
