@@ -124,7 +124,7 @@ fn a_node_that_returns_after_its_deadline_has_its_recovery_checked() {
     redis.edit("always.toml", "\nredis-server --bind", "\nsh delay.sh {data} redis-server --bind");
     // The heal waits 20 s for the node, and the final reads 30 s more.
     for (restart, code, part) in [
-        ("sleep 24", 0, "progress, recovery"),
+        ("sleep 24", 0, "30 s allowed"),
         ("sleep 24; set -- \"$@\" --min-replicas-to-write 1", 2, "should serve `write`"),
         ("sleep 600", 1, "did not become ready again"),
     ] {
