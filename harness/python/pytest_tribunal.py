@@ -209,14 +209,6 @@ def _is_result_of_task(error: BaseException) -> bool:
     return any(getattr(it, "_exception", None) is error for it in tasks)
 
 
-def _current_thread_and_task() -> tuple[int, int]:
-    try:
-        task = sys.modules["asyncio"].current_task()
-    except (AttributeError, KeyError, RuntimeError):  # No event loop is running.
-        task = None
-    return _thread.get_ident(), id(task)
-
-
 def _related_exceptions(error: BaseException) -> list[BaseException]:
     """Returns an exception, its contexts, and the members of groups, such as a TaskGroup's."""
     found = [error]
@@ -265,8 +257,8 @@ def _changed_variables(statement: ast.stmt, frame: FrameType) -> set[str]:
     return changed
 
 
-def _source_lines(tree: ast.AST, frame: FrameType, line: int, includes_itself: bool) -> list[range]:
-    """Returns the lines of the statements whose results decide the statement at this line."""
+def _source_lines(tree: ast.AST, frame: FrameType, line: int) -> tuple[set[int], set[int]]:
+    """Returns the lines of the statement at this line, and of those whose results decide it."""
 
     def lines_of(statement: ast.stmt) -> range:
         ends = [it.end_lineno or 0 for it in _own_parts(statement)[1]]
@@ -283,7 +275,8 @@ def _source_lines(tree: ast.AST, frame: FrameType, line: int, includes_itself: b
     for source in sources:  # The list grows until it has the sources of all sources.
         read = _variables(_own_parts(source)[1])
         sources += [it for it, names in assigned if names & read and it not in sources]
-    return [lines_of(it) for it in sources if includes_itself or it not in own]
+    own_lines = {number for it in own for number in lines_of(it)}
+    return own_lines, {number for it in sources for number in lines_of(it)} - own_lines
 
 
 class _LineTimes:
@@ -292,7 +285,6 @@ class _LineTimes:
     def __init__(self) -> None:
         self.began_ns = 0
         self.raised_ns: int | None = None
-        self.thread_and_task: tuple[int, int] | None = None
         # One for each run: the line of a `with` or a loop does not run during its block.
         self.spans_ns: list[tuple[int, int]] = []
 
@@ -332,6 +324,8 @@ class _ExploredTest:
         # For the frames of the test's file, in any thread, by the frame's id and the line.
         self._line_times: dict[tuple[int, int], _LineTimes] = {}
         self._current_lines: dict[int, _LineTimes] = {}
+        # By the id of a frame: when it was called, and the id of its caller's frame.
+        self._calls: dict[int, tuple[int, int]] = {}
         # By the ids of an exception and of its first frame: when the latest statement began before
         # it was raised, and in which thread it was raised.
         self._origins: dict[tuple[int, int], tuple[int, int]] = {}
@@ -460,7 +454,7 @@ class _ExploredTest:
             arguments = (self._body_lock, order["watch"]["milliseconds"] / 1000, _thread.get_ident())
             _thread.start_new_thread(self._watch, arguments)
         self._lines_reached_ns, self._line_times, self._current_lines = {}, {}, {}
-        self._origins, self._earlier_tracer = {}, sys.gettrace()
+        self._calls, self._origins, self._earlier_tracer = {}, {}, sys.gettrace()
         self._earlier_thread_tracer = getattr(threading, "_trace_hook", None)
         threading.settrace(self._trace)
         sys.settrace(self._trace)
@@ -486,11 +480,12 @@ class _ExploredTest:
         if event == "exception":
             # A generator of a fixture resumes in a line that began before the body.
             times = self._line_times.setdefault((id(frame), frame.f_lineno), _LineTimes())
-            times.raised_ns, times.thread_and_task = self._now_ns(), _current_thread_and_task()
+            times.raised_ns = self._now_ns()
             self._trace_origins(frame, event, argument)
         elif event == "call" and frame.f_trace is None:
             # Unlike a coroutine that resumes, a new frame only shares the id of an earlier one.
             self._current_lines.pop(id(frame), None)
+            self._calls[id(frame)] = (self._now_ns(), id(frame.f_back))
         elif event == "return" and id(frame) in self._current_lines:
             self._current_lines[id(frame)].run_until(self._now_ns())
         elif event == "line":
@@ -520,12 +515,26 @@ class _ExploredTest:
             tree = ast.parse("".join(linecache.getlines(self._path)))
         except (SyntaxError, ValueError):
             return []
-        spans = []
-        for place in places:
-            for lines in _source_lines(tree, *place, place is places[-1]):
-                times = [self._line_times.get((id(place[0]), line)) for line in lines]
-                spans += [span for it in times if it for span in it.spans_ns]
+        frame, line = places[-1]
+        own_lines, source_lines = _source_lines(tree, frame, line)
+        spans = [span for it in own_lines | source_lines for span in self._spans_of(frame, it)]
+        for index, (frame, line) in enumerate(places[:-1]):
+            own_lines, source_lines = _source_lines(tree, frame, line)
+            called_ns, caller = self._calls.get(id(places[index + 1][0]), (0, 0))
+            # An argument exists before the call. A statement that ends later has only waited for
+            # the function, in another thread or task.
+            sources = (span for it in source_lines for span in self._spans_of(frame, it))
+            spans += [span for span in sources if span[1] <= called_ns]
+            if caller == id(frame):  # Until a direct call, its statement evaluates the arguments.
+                last_runs = (span for it in own_lines for span in self._spans_of(frame, it)[-1:])
+                spans += [(began, min(ended, called_ns)) for began, ended in last_runs]
         return _join_spans(spans)
+
+    def _spans_of(self, frame: FrameType, line: int) -> list[tuple[int, int]]:
+        """Returns the runs of a line, without those of an earlier frame that had the same id."""
+        times = self._line_times.get((id(frame), line), _LineTimes())
+        called_ns, _ = self._calls.get(id(frame), (0, 0))
+        return [span for span in times.spans_ns if span[0] >= called_ns]
 
     def _describe_failure(self, error: BaseException | None) -> dict[str, object]:
         if error is None:
@@ -561,14 +570,11 @@ class _ExploredTest:
         origin = min(origin, times[-1].began_ns)
         is_deferred = origin < began and (thread != own_thread or _is_result_of_task(error))
         is_assertion = isinstance(error, _ASSERTIONS)
-        # A statement that only waits for the assertion's thread or task gives it no input.
-        failed_in = times[-1].thread_and_task
-        callers = [it for it, line in zip(places, times) if line.thread_and_task == failed_in]
         return {
             "is_assertion": is_assertion,
             "began_ns": origin if is_deferred else began,
             "raised_ns": times[-1].raised_ns,
-            "sources_ns": self._source_times(callers) if is_assertion else [],
+            "sources_ns": self._source_times(places) if is_assertion else [],
         }
 
     def _end(self, has_passed: bool, error: BaseException | None) -> None:

@@ -251,6 +251,11 @@ async def reserve_in_task(stock):
 async def check_in_task(stock):
     stock.reserve(new_item())
     assert not stock.has_lost_connection
+def expect(value): assert value
+async def expect_in_task(value): assert value
+def expect_from(step):
+    result = step()
+    assert result
 async def await_check(stock):
     await asyncio.wait([task := asyncio.create_task(check_in_task(stock))])
     await task
@@ -272,7 +277,22 @@ def test(stock):
     wait([future])
     assert future.result()";
     let awaited_check = "asyncio.run(await_check(stock))";
-    for body in [in_context, in_long_loop, repeated_check, pending_future, awaited_check] {
+    let repeated_call = "for step in (reserve_later, check):
+        step(stock)";
+    let repeated_helper = "expect_from(lambda: reserve_later(stock))
+    expect_from(lambda: not stock.has_lost_connection)";
+    let queued_check = "pool = ThreadPoolExecutor(1)
+    list(pool.map(lambda step: step(stock), (reserve_later, check)))";
+    for body in [
+        in_context,
+        in_long_loop,
+        repeated_check,
+        pending_future,
+        awaited_check,
+        repeated_call,
+        repeated_helper,
+        queued_check,
+    ] {
         project.explore("swallow", LOST_WRITE, &test_with(body), (2, &["an effect is missing"]));
     }
     let awaited_futures = "futures = [ThreadPoolExecutor().submit(reserve_later, stock)]
@@ -286,7 +306,21 @@ def test(stock):
         results.append(index != 150 or stock.try_reserve(new_item()))
     assert all(results)";
     let awaited_result = "asyncio.run(reserve_in_task(stock))";
-    for body in [awaited_futures, waiting_exit, collected_results, awaited_result] {
+    let argument = "expect(stock.try_reserve(new_item()))";
+    let argument_of_task = "is_reserved = stock.try_reserve(new_item())
+    asyncio.run(expect_in_task(is_reserved))";
+    let argument_of_thread = "is_reserved = stock.try_reserve(new_item())
+    future = ThreadPoolExecutor().submit(expect, is_reserved)
+    future.result()";
+    for body in [
+        awaited_futures,
+        waiting_exit,
+        collected_results,
+        awaited_result,
+        argument,
+        argument_of_task,
+        argument_of_thread,
+    ] {
         let expected = (0, &["NOT TESTED: lost writes after 1 step"][..]);
         project.explore("none", LOST_WRITE, &test_with(body), expected);
     }
