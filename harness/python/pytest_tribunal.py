@@ -120,6 +120,9 @@ class _Exploration(pytest.Item):
         arguments = _arguments(self.config, "args") + _arguments(self.config, "explore_args")
         # A finding stores this command, so it must not depend on the machine.
         command = ["python3", "-m", "pytest", test]
+        # The explored processes need this plugin too, and do not inherit the command line.
+        name = self.config.pluginmanager.get_name(sys.modules[__name__])
+        command += ["-p", name] if name and name in self.config.getoption("plugins") else []
         prctl = ctypes.CDLL(None).prctl
         with tempfile.TemporaryDirectory() as cache:
             result = subprocess.run(
@@ -151,9 +154,6 @@ class _Exploration(pytest.Item):
         # Failures under a fault are expected, and must not reach the cache of --last-failed.
         options = [os.environ.get("PYTEST_ADDOPTS", ""), shlex.quote(f"-ocache_dir={cache}")]
         options += ["-n0"] if self.config.pluginmanager.hasplugin("xdist") else []
-        # The explored processes need this plugin too, and do not inherit the command line.
-        name = self.config.pluginmanager.get_name(sys.modules[__name__])
-        options += [f"-p{name}"] if name in self.config.getoption("plugins") else []
         path = os.pathsep.join([os.path.dirname(sys.executable), *os.get_exec_path()])
         return {**os.environ, "PATH": path, "PYTEST_ADDOPTS": " ".join(options)}
 
@@ -237,11 +237,39 @@ def _own_parts(statement: ast.AST) -> tuple[list[ast.expr], list[ast.expr]]:
     return [it for it in targets if it is not None], values
 
 
+def _lines_of(statement: ast.stmt) -> range:
+    """Returns the lines of a statement, without those of the statements inside it."""
+    ends = [it.end_lineno or 0 for it in _own_parts(statement)[1]]
+    return range(statement.lineno, max([statement.lineno, *ends]) + 1)
+
+
+def _contains(block: ast.stmt, statement: ast.stmt) -> bool:
+    return block.lineno <= statement.lineno <= (block.end_lineno or 0)
+
+
+def _read_variables(statement: ast.stmt) -> set[str]:
+    # The message of an assertion does not decide whether it fails.
+    is_assertion = isinstance(statement, ast.Assert)
+    return _variables(_own_parts(statement)[1][: 1 if is_assertion else None])
+
+
+def _overwrites(statement: ast.stmt, name: str) -> bool:
+    targets = statement.targets if isinstance(statement, ast.Assign) else []
+    return any(isinstance(it, ast.Name) and it.id == name for it in targets)
+
+
 def _holds_future(value: Any) -> bool:
     modules = map(sys.modules.get, ("asyncio", "concurrent.futures"))
     future_types = tuple(getattr(it, "Future", ()) for it in modules)
     first = next(iter(value), None) if type(value) in (list, tuple, dict, set) else value
     return issubclass(type(first), future_types)
+
+
+def _value_of(expression: ast.expr, frame: FrameType) -> object:
+    """Looks up a variable or its attribute, without running any code of the test."""
+    if isinstance(expression, ast.Attribute):
+        return inspect.getattr_static(_value_of(expression.value, frame), expression.attr, None)
+    return frame.f_locals.get(getattr(expression, "id", ""))
 
 
 def _changed_variables(statement: ast.stmt, frame: FrameType) -> set[str]:
@@ -251,32 +279,59 @@ def _changed_variables(statement: ast.stmt, frame: FrameType) -> set[str]:
     # A future that is merely pending during the fault may be a check of the test's own.
     changed |= {it for it in _variables(values) if _holds_future(frame.f_locals.get(it))}
     if isinstance(statement, ast.Expr) and isinstance(statement.value, ast.Call):
-        name = getattr(getattr(statement.value.func, "value", None), "id", "")
-        if type(frame.f_locals.get(name)) in (list, dict, set):
-            changed.add(name)
+        receiver = getattr(statement.value.func, "value", None)
+        if receiver and type(_value_of(receiver, frame)) in (list, dict, set):
+            changed |= _variables([receiver])
     return changed
 
 
-def _source_lines(tree: ast.AST, frame: FrameType, line: int) -> tuple[set[int], set[int]]:
-    """Returns the lines of the statement at this line, and of those whose results decide it."""
+class _Statements:
+    """The statements that have run in one frame, to find those on which a failure depends."""
 
-    def lines_of(statement: ast.stmt) -> range:
-        ends = [it.end_lineno or 0 for it in _own_parts(statement)[1]]
-        return range(statement.lineno, max([statement.lineno, *ends]) + 1)
+    def __init__(self, frame: FrameType, spans_of: Callable[[int], list[tuple[int, int]]]) -> None:
+        tree = ast.parse("".join(linecache.getlines(frame.f_code.co_filename)))
+        statements = (it for it in ast.walk(tree) if isinstance(it, ast.stmt))
+        spans = {
+            statement: sorted(span for it in _lines_of(statement) for span in spans_of(it))
+            for statement in statements
+        }
+        self.spans = {statement: runs for statement, runs in spans.items() if runs}
+        self._changed = {it: _changed_variables(it, frame) for it in self.spans}
 
-    statements = [it for it in ast.walk(tree) if isinstance(it, ast.stmt)]
-    around = [it for it in statements if it.lineno <= line <= (it.end_lineno or 0)]
-    functions = [it for it in around if isinstance(it, (ast.FunctionDef, ast.AsyncFunctionDef))]
-    if functions:
-        statements = [it for it in ast.walk(functions[-1]) if isinstance(it, ast.stmt)]
-    own = [it for it in around if line in lines_of(it)]
-    sources = own + [it for it in around if isinstance(it, (ast.If, ast.While))]
-    assigned = [(it, _changed_variables(it, frame)) for it in statements]
-    for source in sources:  # The list grows until it has the sources of all sources.
-        read = _variables(_own_parts(source)[1])
-        sources += [it for it, names in assigned if names & read and it not in sources]
-    own_lines = {number for it in own for number in lines_of(it)}
-    return own_lines, {number for it in sources for number in lines_of(it)} - own_lines
+    def at_line(self, line: int) -> list[ast.stmt]:
+        return [it for it in self.spans if line in _lines_of(it)]
+
+    def sources(self, failed: list[ast.stmt], captured: Iterable[str]) -> list[ast.stmt]:
+        """Returns the other statements that decide these, which also read captured variables."""
+        found = list(failed)
+        for statement in found:  # The list grows until it has the sources of all sources.
+            names = _read_variables(statement).union(captured if statement in failed else ())
+            writers = [it for name in names for it in self._writers(name, statement)]
+            for source in writers + self._conditions(statement):
+                found += [] if source in found else [source]
+        return found[len(failed) :]
+
+    def _writers(self, name: str, reader: ast.stmt) -> list[ast.stmt]:
+        """Returns the statements whose change of a variable the reader may have seen."""
+        first_read, last_read = self.spans[reader][0], self.spans[reader][-1]
+        writers = [it for it, names in self._changed.items() if name in names]
+        overwrites = [self.spans[it][0] for it in writers if _overwrites(it, name)]
+        since = max((it for it in overwrites if it < first_read), default=(0, 0))
+        current = (it for it in writers if since <= self.spans[it][-1])
+        return [it for it in current if self.spans[it][0] <= last_read]
+
+    def _conditions(self, statement: ast.stmt) -> list[ast.stmt]:
+        """Returns the statements that have decided that this one runs."""
+        if isinstance(statement, ast.Assert) and not isinstance(statement.test, ast.Constant):
+            return []  # It fails because of its own condition.
+        conditions: list[ast.stmt] = []
+        for block in self.spans:
+            if isinstance(block, (ast.If, ast.While)) and _contains(block, statement):
+                conditions.append(block)
+            elif any(_contains(it, statement) for it in getattr(block, "handlers", ())):
+                for tried in getattr(block, "body", ()):
+                    conditions += [it for it in self.spans if _contains(tried, it)]
+        return conditions
 
 
 class _LineTimes:
@@ -321,7 +376,7 @@ class _ExploredTest:
         self._path = ""
         self._abort_line: int | None = None
         self._lines_reached_ns: dict[int, int] = {}
-        # For the frames of the test's file, in any thread, by the frame's id and the line.
+        # For the frames of the test's code, in any thread, by the frame's id and the line.
         self._line_times: dict[tuple[int, int], _LineTimes] = {}
         self._current_lines: dict[int, _LineTimes] = {}
         # By the id of a frame: when it was called, and the id of its caller's frame.
@@ -464,6 +519,12 @@ class _ExploredTest:
             command = self._command("hangs", {"stack": _describe_stacks(test_thread, self._path)})
             self._start(command, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL).wait()
 
+    def _is_test_code(self, frame: FrameType) -> bool:
+        """Other modules may be the application. This plugin may be installed as a conftest.py."""
+        path = frame.f_code.co_filename
+        is_conftest = path.endswith("/conftest.py") and frame.f_globals is not globals()
+        return is_conftest or path == self._path
+
     def _trace_origins(self, frame: FrameType, event: str, argument: Any) -> Any:
         """Notes when each exception arises, since a future may hand it to the test much later."""
         if event == "call":
@@ -475,7 +536,7 @@ class _ExploredTest:
 
     def _trace(self, frame: FrameType, event: str, argument: Any) -> Any:
         """Notes when each statement begins and raises, which shows whether it got past a fault."""
-        if frame.f_code.co_filename != self._path:
+        if not self._is_test_code(frame):
             return self._trace_origins(frame, event, argument)
         if event == "exception":
             # A generator of a fixture resumes in a line that began before the body.
@@ -511,24 +572,27 @@ class _ExploredTest:
         """Returns when the statements ran whose results have led to a failure at these places."""
         if "end_lineno" not in ast.stmt._attributes:  # Python 3.7 lacks it.
             return []
-        try:
-            tree = ast.parse("".join(linecache.getlines(self._path)))
-        except (SyntaxError, ValueError):
-            return []
-        frame, line = places[-1]
-        own_lines, source_lines = _source_lines(tree, frame, line)
-        spans = [span for it in own_lines | source_lines for span in self._spans_of(frame, it)]
-        for index, (frame, line) in enumerate(places[:-1]):
-            own_lines, source_lines = _source_lines(tree, frame, line)
-            called_ns, caller = self._calls.get(id(places[index + 1][0]), (0, 0))
+        spans = []
+        for (frame, line), callee in zip(places, [*(it[0] for it in places[1:]), None]):
+            try:
+                statements = _Statements(frame, functools.partial(self._spans_of, frame))
+            except (SyntaxError, ValueError):
+                return []
+            failed = statements.at_line(line)
+            sources = statements.sources(failed, callee.f_code.co_freevars if callee else ())
+            if callee is None:
+                spans += [span for it in failed + sources for span in statements.spans[it]]
+                continue
+            called_ns, caller = self._calls.get(id(callee), (0, 0))
             # An argument exists before the call. A statement that ends later has only waited for
             # the function, in another thread or task.
-            sources = (span for it in source_lines for span in self._spans_of(frame, it))
-            spans += [span for span in sources if span[1] <= called_ns]
+            runs = (span for it in sources for span in statements.spans[it])
+            spans += [span for span in runs if span[1] <= called_ns]
             if caller == id(frame):  # Until a direct call, its statement evaluates the arguments.
-                last_runs = (span for it in own_lines for span in self._spans_of(frame, it)[-1:])
+                lines = {number for it in failed for number in _lines_of(it)}
+                last_runs = (span for it in lines for span in self._spans_of(frame, it)[-1:])
                 spans += [(began, min(ended, called_ns)) for began, ended in last_runs]
-        return _join_spans(spans)
+        return _join_spans(sorted(set(spans)))
 
     def _spans_of(self, frame: FrameType, line: int) -> list[tuple[int, int]]:
         """Returns the runs of a line, without those of an earlier frame that had the same id."""
@@ -553,20 +617,20 @@ class _ExploredTest:
         }
 
     def _describe_exception(self, error: BaseException) -> dict[str, Any] | None:
-        """Returns nothing unless it has passed through a statement of the test's file."""
+        """Returns nothing unless it has passed through a statement of the test's code."""
         stack = list(traceback.walk_tb(error.__traceback__))
         # The frames of a thread that is older than the body have no times.
         places = [
             (frame, line)
             for frame, line in stack
-            if frame.f_code.co_filename == self._path and (id(frame), line) in self._line_times
+            if self._is_test_code(frame) and (id(frame), line) in self._line_times
         ]
         times = [self._line_times[id(frame), line] for frame, line in places]
         if not times or times[-1].raised_ns is None:
             return None
         began, own_thread = max(it.began_ns for it in times), _thread.get_ident()
         origin, thread = self._origins.get((id(error), id(stack[-1][0])), (began, own_thread))
-        # The innermost statement is that of the thread or task, if it runs code of the test's file.
+        # The innermost statement is that of the thread or task, if it runs the test's code.
         origin = min(origin, times[-1].began_ns)
         is_deferred = origin < began and (thread != own_thread or _is_result_of_task(error))
         is_assertion = isinstance(error, _ASSERTIONS)

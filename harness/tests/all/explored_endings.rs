@@ -327,6 +327,62 @@ def test(stock):
 }
 
 #[test]
+fn an_assertion_depends_only_on_the_statements_that_have_decided_it() {
+    let Some(project) = Project::new() else { return };
+    let test_with = |body: &str| format!("def test(stock):\n    {body}");
+    let in_message = "result = stock.try_reserve(new_item())
+    assert not stock.has_lost_connection, result";
+    let overwritten = "result = stock.try_reserve(new_item())
+    result = not stock.has_lost_connection
+    assert result";
+    let in_branch = "if stock.try_reserve(new_item()):
+        assert not stock.has_lost_connection";
+    let collected_failure = "failures = []
+    if not stock.try_reserve(new_item()):
+        failures.append(1)
+    assert not failures and not stock.has_lost_connection";
+    for body in [in_message, overwritten, in_branch, collected_failure] {
+        project.explore("swallow", LOST_WRITE, &test_with(body), (2, &["an effect is missing"]));
+    }
+    let collected_error = "errors = []
+    try:
+        stock.reserve(new_item())
+    except OSError as error:
+        errors.append(error)
+    assert not errors";
+    let copied_before_overwrite = "result = stock.try_reserve(new_item())
+    first = result
+    result = True
+    assert first";
+    let in_attribute = "stock.results = []
+    stock.results.append(stock.try_reserve(new_item()))
+    assert all(stock.results)";
+    let in_closure = "def check():
+        assert result
+    result = stock.try_reserve(new_item())
+    check()";
+    for body in
+        [collected_failure, collected_error, copied_before_overwrite, in_attribute, in_closure]
+    {
+        let expected = (0, &["NOT TESTED: lost writes after 1 step"][..]);
+        project.explore("none", LOST_WRITE, &test_with(body), expected);
+    }
+}
+
+#[test]
+fn a_check_in_a_helper_of_conftest_does_not_hide_a_loss() {
+    let Some(project) = Project::new() else { return };
+    project.write("pytest_tribunal.py", include_str!("../../python/pytest_tribunal.py"));
+    let test = "from conftest import place\ndef test(stock): place(stock, new_item())";
+    for check in ["stock.find(item)", "assert not stock.has_lost_connection"] {
+        let helper = format!("def place(stock, item):\n    stock.reserve(item)\n    {check}");
+        project.write("conftest.py", &format!("pytest_plugins = 'pytest_tribunal'\n{helper}"));
+        project.explore("swallow", LOST_WRITE, test, (2, &["an effect is missing"]));
+        project.explore("none", LOST_WRITE, test, (0, &["got an error (ConnectionResetError"]));
+    }
+}
+
+#[test]
 fn an_error_that_may_come_from_a_waiting_check_is_listed_as_not_tested() {
     let Some(project) = Project::new() else { return };
     let in_thread = "import queue, threading
@@ -530,6 +586,9 @@ fn a_plugin_from_the_command_line_is_loaded_in_the_explored_test() {
     let line = format!("BUG=leak python3 -m pytest -p pytest_tribunal {flags}");
     let test = "def test(stock): stock.reserve(new_item())";
     project.run(&line, test, (1, &["only with new fixtures"]));
+    project.run(&line.replace("leak", "swallow"), test, (1, &["an effect was lost"]));
+    let verify = "BUG=swallow tribunal verify store/explorations/*/findings/*.toml";
+    project.run(verify, test, (1, &["still occurs"]));
 }
 
 #[test]
