@@ -26,6 +26,7 @@ import threading
 import time
 import traceback
 import unittest
+import zlib
 from collections.abc import Callable, Generator, Iterable, Iterator
 from pathlib import Path
 from types import FrameType
@@ -44,6 +45,7 @@ _STACK_LINES_MAX = 80
 _EXCEPTIONS_MAX = 20
 _LINES_MAX = 1000
 _SOURCES_MAX = 100
+_SOURCE_LINES_MAX = 20
 _ASSERTIONS = (AssertionError, pytest.fail.Exception)
 
 
@@ -272,12 +274,16 @@ def _value_of(expression: ast.expr, frame: FrameType) -> object:
     return frame.f_locals.get(getattr(expression, "id", ""))
 
 
+def _named_futures(statement: ast.stmt, frame: FrameType) -> set[str]:
+    names = _variables(_own_parts(statement)[1])
+    return {it for it in names if _holds_future(frame.f_locals.get(it))}
+
+
 def _changed_variables(statement: ast.stmt, frame: FrameType) -> set[str]:
     """Returns what a statement assigns, the collection that it fills, and the futures it awaits."""
-    targets, values = _own_parts(statement)
-    changed = _variables(targets)
+    changed = _variables(_own_parts(statement)[0])
     # A future that is merely pending during the fault may be a check of the test's own.
-    changed |= {it for it in _variables(values) if _holds_future(frame.f_locals.get(it))}
+    changed |= _named_futures(statement, frame)
     if isinstance(statement, ast.Expr) and isinstance(statement.value, ast.Call):
         receiver = getattr(statement.value.func, "value", None)
         if receiver and type(_value_of(receiver, frame)) in (list, dict, set):
@@ -285,21 +291,38 @@ def _changed_variables(statement: ast.stmt, frame: FrameType) -> set[str]:
     return changed
 
 
+@functools.lru_cache(maxsize=8)
+def _parse_statements(path: str) -> list[ast.stmt]:
+    tree = ast.parse("".join(linecache.getlines(path)))
+    return [it for it in ast.walk(tree) if isinstance(it, ast.stmt)]
+
+
+def _line_id(path: str, line: int) -> int:
+    """It is stored with a finding, so it does not depend on where the project is."""
+    return zlib.crc32(os.fsencode(f"{os.path.basename(path)}:{line}"))
+
+
 class _Statements:
     """The statements that have run in one frame, to find those on which a failure depends."""
 
     def __init__(self, frame: FrameType, spans_of: Callable[[int], list[tuple[int, int]]]) -> None:
-        tree = ast.parse("".join(linecache.getlines(frame.f_code.co_filename)))
-        statements = (it for it in ast.walk(tree) if isinstance(it, ast.stmt))
+        self._frame = frame
         spans = {
             statement: sorted(span for it in _lines_of(statement) for span in spans_of(it))
-            for statement in statements
+            for statement in _parse_statements(frame.f_code.co_filename)
         }
         self.spans = {statement: runs for statement, runs in spans.items() if runs}
         self._changed = {it: _changed_variables(it, frame) for it in self.spans}
 
     def at_line(self, line: int) -> list[ast.stmt]:
         return [it for it in self.spans if line in _lines_of(it)]
+
+    def line_starts(self, statements: list[ast.stmt], run: int) -> list[tuple[int, int]]:
+        """Returns the ids of their lines, each with the start of one run of its statement."""
+        path = self._frame.f_code.co_filename
+        # The calls during the wait for a future are those of the statement that has started it.
+        own = (it for it in statements if not _named_futures(it, self._frame))
+        return [(_line_id(path, at), self.spans[it][run][0]) for it in own for at in _lines_of(it)]
 
     def sources(self, failed: list[ast.stmt], captured: Iterable[str]) -> list[ast.stmt]:
         """Returns the other statements that decide these, which also read captured variables."""
@@ -352,6 +375,14 @@ class _LineTimes:
     def run_until(self, ended_ns: int) -> None:
         self.spans_ns[-1] = (self.spans_ns[-1][0], ended_ns)
 
+    def single_runs(self) -> list[tuple[int, int]]:
+        """Past the limit, the last span also covers other lines, so it is cut to the last run."""
+        return self.spans_ns[:-1] + [(self.began_ns, ended) for _, ended in self.spans_ns[-1:]]
+
+
+def _line_key(frame: FrameType, line: int) -> tuple[int, str, int]:
+    return id(frame), frame.f_code.co_filename, line
+
 
 def _join_spans(spans: list[tuple[int, int]]) -> list[tuple[int, int]]:
     """Bounds their number. The shortest gaps are closed, since a call hardly fits into them."""
@@ -376,8 +407,8 @@ class _ExploredTest:
         self._path = ""
         self._abort_line: int | None = None
         self._lines_reached_ns: dict[int, int] = {}
-        # For the frames of the test's code, in any thread, by the frame's id and the line.
-        self._line_times: dict[tuple[int, int], _LineTimes] = {}
+        # For the frames of the test's code, in any thread, by `_line_key`.
+        self._line_times: dict[tuple[int, str, int], _LineTimes] = {}
         self._current_lines: dict[int, _LineTimes] = {}
         # By the id of a frame: when it was called, and the id of its caller's frame.
         self._calls: dict[int, tuple[int, int]] = {}
@@ -540,7 +571,7 @@ class _ExploredTest:
             return self._trace_origins(frame, event, argument)
         if event == "exception":
             # A generator of a fixture resumes in a line that began before the body.
-            times = self._line_times.setdefault((id(frame), frame.f_lineno), _LineTimes())
+            times = self._line_times.setdefault(_line_key(frame, frame.f_lineno), _LineTimes())
             times.raised_ns = self._now_ns()
             self._trace_origins(frame, event, argument)
         elif event == "call" and frame.f_trace is None:
@@ -564,39 +595,64 @@ class _ExploredTest:
         now = self._statement_began_ns = self._now_ns()
         if id(frame) in self._current_lines:
             self._current_lines[id(frame)].run_until(now)
-        times = self._line_times.setdefault((id(frame), frame.f_lineno), _LineTimes())
+        times = self._line_times.setdefault(_line_key(frame, frame.f_lineno), _LineTimes())
         self._current_lines[id(frame)] = times
         times.begin(now)
 
-    def _source_times(self, places: list[tuple[FrameType, int]]) -> list[tuple[int, int]]:
-        """Returns when the statements ran whose results have led to a failure at these places."""
+    def _longest_runs(self) -> list[tuple[int, int, int]]:
+        """Shows which lines make calls. Of many runs, those with a call are among the longest."""
+        by_line: dict[int, list[tuple[int, int]]] = {}
+        for (_, path, line), times in list(self._line_times.items()):
+            by_line.setdefault(_line_id(path, line), []).extend(times.single_runs())
+        ranked = [
+            (rank, began - ended, (line, began, ended))
+            for line, runs in by_line.items()
+            for rank, (began, ended) in enumerate(sorted(runs, key=lambda it: it[0] - it[1]))
+        ]
+        return [run for _, _, run in sorted(ranked)[:_LINES_MAX]]
+
+    def _describe_sources(self, places: list[tuple[FrameType, int]]) -> dict[str, object]:
+        """Describes the statements whose results have led to a failure at these places."""
         if "end_lineno" not in ast.stmt._attributes:  # Python 3.7 lacks it.
-            return []
-        spans = []
+            return {}
+        spans: list[tuple[int, int]] = []
+        lines: list[tuple[int, int]] = []
         for (frame, line), callee in zip(places, [*(it[0] for it in places[1:]), None]):
             try:
                 statements = _Statements(frame, functools.partial(self._spans_of, frame))
             except (SyntaxError, ValueError):
-                return []
+                return {}
             failed = statements.at_line(line)
             sources = statements.sources(failed, callee.f_code.co_freevars if callee else ())
+            lines += statements.line_starts(sources, run=0)
+            runs = [span for it in sources for span in statements.spans[it]]
             if callee is None:
-                spans += [span for it in failed + sources for span in statements.spans[it]]
-                continue
-            called_ns, caller = self._calls.get(id(callee), (0, 0))
-            # An argument exists before the call. A statement that ends later has only waited for
-            # the function, in another thread or task.
-            runs = (span for it in sources for span in statements.spans[it])
-            spans += [span for span in runs if span[1] <= called_ns]
-            if caller == id(frame):  # Until a direct call, its statement evaluates the arguments.
-                lines = {number for it in failed for number in _lines_of(it)}
-                last_runs = (span for it in lines for span in self._spans_of(frame, it)[-1:])
-                spans += [(began, min(ended, called_ns)) for began, ended in last_runs]
-        return _join_spans(sorted(set(spans)))
+                lines += statements.line_starts(failed, run=-1)
+                spans += runs + [span for it in failed for span in statements.spans[it]]
+            else:
+                spans += self._argument_times(frame, failed, runs, callee)
+        return {
+            "sources_ns": _join_spans(sorted(set(spans))),
+            "source_lines_ns": sorted(lines, key=lambda it: it[1])[-_SOURCE_LINES_MAX:],
+        }
+
+    def _argument_times(
+        self, frame: FrameType, call: list[ast.stmt], runs: list[tuple[int, int]], callee: FrameType
+    ) -> list[tuple[int, int]]:
+        """Returns when the arguments of a call were computed, given the runs of its sources."""
+        called_ns, caller = self._calls.get(id(callee), (0, 0))
+        # An argument exists before the call. A statement that ends later has only waited for the
+        # function, in another thread or task.
+        spans = [span for span in runs if span[1] <= called_ns]
+        if caller == id(frame):  # Until a direct call, its statement evaluates the arguments.
+            lines = {number for it in call for number in _lines_of(it)}
+            last_runs = (span for it in lines for span in self._spans_of(frame, it)[-1:])
+            spans += [(began, min(ended, called_ns)) for began, ended in last_runs]
+        return spans
 
     def _spans_of(self, frame: FrameType, line: int) -> list[tuple[int, int]]:
         """Returns the runs of a line, without those of an earlier frame that had the same id."""
-        times = self._line_times.get((id(frame), line), _LineTimes())
+        times = self._line_times.get(_line_key(frame, line), _LineTimes())
         called_ns, _ = self._calls.get(id(frame), (0, 0))
         return [span for span in times.spans_ns if span[0] >= called_ns]
 
@@ -623,9 +679,9 @@ class _ExploredTest:
         places = [
             (frame, line)
             for frame, line in stack
-            if self._is_test_code(frame) and (id(frame), line) in self._line_times
+            if self._is_test_code(frame) and _line_key(frame, line) in self._line_times
         ]
-        times = [self._line_times[id(frame), line] for frame, line in places]
+        times = [self._line_times[_line_key(frame, line)] for frame, line in places]
         if not times or times[-1].raised_ns is None:
             return None
         began, own_thread = max(it.began_ns for it in times), _thread.get_ident()
@@ -633,12 +689,11 @@ class _ExploredTest:
         # The innermost statement is that of the thread or task, if it runs the test's code.
         origin = min(origin, times[-1].began_ns)
         is_deferred = origin < began and (thread != own_thread or _is_result_of_task(error))
-        is_assertion = isinstance(error, _ASSERTIONS)
         return {
-            "is_assertion": is_assertion,
+            "is_assertion": isinstance(error, _ASSERTIONS),
             "began_ns": origin if is_deferred else began,
             "raised_ns": times[-1].raised_ns,
-            "sources_ns": self._source_times(places) if is_assertion else [],
+            **self._describe_sources(places[-_FRAMES_MAX:]),
         }
 
     def _end(self, has_passed: bool, error: BaseException | None) -> None:
@@ -649,7 +704,8 @@ class _ExploredTest:
         self._body_lock = self._abort_line = None
         has_passed = (has_passed or isinstance(error, _PastLastLine)) and not self._failed_subtest
         failure = self._failed_subtest or self._describe_failure(error)
-        self._order = self._announce("ended", has_passed=has_passed, **failure)
+        runs = self._longest_runs() if has_passed else []
+        self._order = self._announce("ended", has_passed=has_passed, line_runs=runs, **failure)
         while self._order == "check":
             try:
                 self._check_invariant()
@@ -666,7 +722,9 @@ class _ExploredTest:
             raise AssertionError("it returned False")
 
     def _command(self, kind: str, fields: object) -> list[str]:
-        return [self._program, "do", "--announce", json.dumps({kind: fields})]
+        # Linux limits an argument to 128 KiB.
+        text = json.dumps({kind: fields}, separators=(",", ":"))
+        return [self._program, "do", "--announce", text]
 
     def _send(self, kind: str, **fields: object) -> object:
         """Returns the next order."""

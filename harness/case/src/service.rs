@@ -60,7 +60,7 @@ impl TestCase {
 
     /// Whether its scenario begins only when the command announces the body of its test.
     pub fn awaits_test_body(&self) -> bool {
-        self.spec.baseline.is_some_and(|it| it.has_body)
+        self.spec.baseline.as_ref().is_some_and(|it| it.has_body)
     }
 
     /// What the system's own client can ask, even if a command replaces the workload.

@@ -4,6 +4,7 @@ use crate::terminal::suggest;
 use checkers_core::reason::Reason;
 use clap::{Args, ValueEnum};
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeSet;
 use std::ops::RangeInclusive;
 use std::path::PathBuf;
 use std::time::Duration;
@@ -178,7 +179,7 @@ pub enum AttemptMode {
 }
 
 /// What the runs without a fault have shown. An attempt of an exploration is held to that.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Baseline {
     /// Whether the command announces the body of its test.
     pub has_body: bool,
@@ -204,6 +205,9 @@ pub struct Baseline {
     /// The value of `effects` for a test that ends after that line.
     #[serde(default)]
     pub effects_until_line: u64,
+    /// The ids of the lines of the test's code that make a call.
+    #[serde(default)]
+    pub calling_lines: BTreeSet<u32>,
 }
 
 impl std::fmt::Display for Baseline {
@@ -216,6 +220,9 @@ impl std::fmt::Display for Baseline {
         write!(f, "effects={},accepted={}", self.effects, self.accepted_writes)?;
         if self.last_line > 0 {
             write!(f, ",line={},effects-until-line={}", self.last_line, self.effects_until_line)?;
+        }
+        for line in &self.calling_lines {
+            write!(f, ",caller={line}")?;
         }
         match self.fixture_messages {
             0 => Ok(()),
@@ -239,6 +246,9 @@ impl std::str::FromStr for Baseline {
                 (_, Some(("effects", Ok(count)))) => baseline.effects = count,
                 (_, Some(("line", Ok(line @ ..=LINE_MAX)))) => baseline.last_line = line as u32,
                 (_, Some(("effects-until-line", Ok(count)))) => baseline.effects_until_line = count,
+                (_, Some(("caller", Ok(line @ ..=LINE_MAX)))) => {
+                    baseline.calling_lines.insert(line as u32);
+                }
                 (_, Some(("accepted", Ok(count)))) => baseline.accepted_writes = count,
                 (_, Some(("fixtures", Ok(count)))) => baseline.fixture_messages = count,
                 _ => return Err("expected a baseline such as body,repeats,effects=1".to_owned()),

@@ -70,6 +70,9 @@ pub enum Announcement {
     },
     Ended {
         has_passed: bool,
+        /// Only for a body that has passed.
+        #[serde(default)]
+        line_runs: Vec<LineRun>,
         #[serde(flatten)]
         failure: BodyFailure,
     },
@@ -82,6 +85,11 @@ pub enum Announcement {
         is_violation: bool,
     },
 }
+
+/// A line of the test's code, by an id that is the same in every process, and when one of its runs
+/// began and ended.
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+pub struct LineRun(pub u32, pub u64, pub u64);
 
 /// What a test knows about the failure of its body.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
@@ -111,6 +119,9 @@ pub struct RaisedException {
     /// Empty if that is not known.
     #[serde(default)]
     pub sources_ns: Vec<(u64, u64)>,
+    /// The lines of those statements, by the id of their [`LineRun`], and when each began.
+    #[serde(default)]
+    pub source_lines_ns: Vec<(u32, u64)>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -60,7 +60,7 @@ impl Supervisor {
             command.stdout(io::stderr());
         }
         targets_linux::descriptor_limit::restore_for(&mut command);
-        command.envs(spec.baseline.map(|_| ("TRIBUNAL_EXPLORING", "1")));
+        command.envs(spec.baseline.as_ref().map(|_| ("TRIBUNAL_EXPLORING", "1")));
         // An exploration stores what its runs print, and only `exec.log` has its secrets masked.
         if spec.attempt.is_some() {
             command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null());

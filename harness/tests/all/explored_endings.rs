@@ -107,6 +107,64 @@ fn a_check_in_a_loop_or_on_the_broken_connection_does_not_hide_a_loss() {
 }
 
 #[test]
+fn a_returned_error_may_be_raised_by_a_statement_that_makes_no_call() {
+    let Some(project) = Project::new() else { return };
+    let test_with = |body: &str| {
+        format!(
+            "from concurrent.futures import ThreadPoolExecutor
+def finish(is_done):
+    if not is_done:
+        raise RuntimeError('refused')
+    call('GET', 'cart')
+def test(stock):
+    {body}"
+        )
+    };
+    for body in [
+        "is_done = stock.try_reserve(new_item())\n    if not is_done: raise RuntimeError",
+        "reply = {'id': 1} if stock.try_reserve(new_item()) else {}\n    reply['id']",
+        "is_done = stock.try_reserve(new_item())\n    finish(is_done)",
+        "results = [stock.try_reserve(it) for it in [new_item()]]\n    finish(all(results))",
+        "future = ThreadPoolExecutor().submit(stock.try_reserve, new_item())
+    is_done = future.result()\n    finish(is_done)",
+        "for index in range(1200):
+        is_done = stock.try_reserve(new_item()) if index == 0 else stock.has('cart') or True
+        if not is_done: raise RuntimeError",
+    ] {
+        let expected = (0, &["got an error", "NOT TESTED: lost writes after 1 step"][..]);
+        project.explore("none", LOST_WRITE, &test_with(body), expected);
+    }
+}
+
+#[test]
+fn a_call_that_fails_on_the_broken_connection_counts_as_a_further_call() {
+    let Some(project) = Project::new() else { return };
+    let client = "import uuid
+from stock import Stock
+class Client(Stock):
+    def save(self): self.reserve(item := uuid.uuid4().hex); return item
+    def load(self, item): return None if self.has_lost_connection else [self.has(item)]
+    def get(self, item): return self.load(item)[0]";
+    project.write("client.py", client);
+    for body in [
+        "item = client.save()\n    client.get(item)",
+        "item = client.save()\n    row = client.load(item)\n    row[0]",
+        "item = client.save()\n    row = load(client, item)\n    first(row)",
+        "item = client.save()\n    first([client.get(\n        item)])",
+        "items = ['cart']\n    for _ in range(2):
+        client.get(items[-1])\n        items = [client.save()]",
+    ] {
+        let test = format!(
+            "from client import Client
+def load(client, item): return client.load(item)
+def first(row): return row[0]
+def test():\n    client = Client()\n    {body}"
+        );
+        project.explore("swallow", LOST_WRITE, &test, (2, &["an effect is missing"]));
+    }
+}
+
+#[test]
 fn a_later_server_error_is_a_further_call_unless_the_write_got_one() {
     let Some(project) = Project::new() else { return };
     let server = "import http.server, stock

@@ -6,7 +6,7 @@
 //! waits for the checks.
 
 use super::attempt_checks::{AttemptChecks, Invariants, POLL};
-use super::attempt_outcome::{own_calls, test_outcome};
+use super::attempt_outcome::{calling_lines, own_calls, test_outcome};
 use super::loopback_servers;
 use super::nemesis_thread::NemesisThread;
 use super::test_command::TestCommand;
@@ -14,6 +14,7 @@ use crate::verdict::recovery::CONFIRMED_AFTER;
 use checkers_core::service::exploration::{AttemptResult, HOLD, TestEnd};
 use checkers_core::service::test_command::CommandEnd;
 use harness_case::TestCase;
+use harness_config::values::Baseline;
 use harness_control::BodyOrder;
 use nemesis::engine::ClusterStatus;
 use nemesis::scenario::Scenario;
@@ -109,7 +110,11 @@ impl Attempt<'_> {
         let calls = calls.as_deref().unwrap_or_default();
         result.accepted_writes = accepted_writes(calls);
         let Hit { time_ns, released } = hit.unwrap_or_default();
-        result.test = test_outcome(&end, (&command.failure, &command.stack), calls, time_ns);
+        let announced = (&command.failure, &command.stack[..]);
+        result.test = test_outcome(&end, announced, calls, time_ns, &self.baseline().calling_lines);
+        if is_baseline {
+            result.calling_lines = calling_lines(&command.line_runs, calls);
+        }
         result.test.has_awaited_reply =
             !result.was_aborted && released.is_some_and(|it| it < ended);
         result.is_hang_forbidden =
@@ -144,6 +149,10 @@ impl Attempt<'_> {
         Ok(CommandEnd::Succeeded)
     }
 
+    pub(super) fn baseline(&self) -> Baseline {
+        self.case.spec.baseline.clone().unwrap_or_default()
+    }
+
     pub(super) fn is_baseline(&self) -> bool {
         self.case.scenarios().iter().all(|it| it.fault_names().is_empty())
     }
@@ -173,7 +182,7 @@ impl Attempt<'_> {
         command: &mut TestCommand<'_>,
         result: &AttemptResult,
     ) -> Invariants {
-        let baseline = self.case.spec.baseline.unwrap_or_default();
+        let baseline = self.baseline();
         let is_accepted = (1..=result.accepted_writes).contains(&baseline.accepted_writes);
         let is_acknowledged = !result.was_aborted || is_accepted;
         // A teardown may have removed them, unless the test still waits.
@@ -201,7 +210,7 @@ impl Attempt<'_> {
         command: &mut TestCommand<'_>,
         limit: Duration,
     ) -> io::Result<CommandEnd> {
-        let last_line = self.case.spec.baseline.map(|it| it.last_line);
+        let last_line = Some(self.baseline().last_line);
         let last_line = last_line.filter(|line| *line > 0 && self.is_baseline());
         match self.case.awaits_test_body() {
             true => command.run_body(limit, last_line).await,
@@ -217,9 +226,7 @@ impl Attempt<'_> {
         let spec = &self.case.spec;
         let hold = spec.fault_length.unwrap_or(HOLD);
         // The fault is over after one call or one hold, so the rest of this time follows healing.
-        let is_patient = fault.is_some()
-            && self.has_to_recover()
-            && !spec.baseline.is_some_and(|it| it.has_hung);
+        let is_patient = fault.is_some() && self.has_to_recover() && !self.baseline().has_hung;
         let patience = if is_patient { self.recovery_deadline() } else { Duration::ZERO };
         let ended = OnceCell::new();
         let run = async {

@@ -4,7 +4,8 @@ use super::test_command::FAILED_ITS_TEST;
 use checkers_core::service::exploration::{TestEnd, TestOutcome};
 use checkers_core::service::test_command::CommandEnd;
 use checkers_core::words::quoted;
-use harness_control::BodyFailure;
+use harness_control::{BodyFailure, LineRun};
+use std::collections::BTreeSet;
 use targets_core::connections::Call;
 use targets_core::links::Endpoint;
 use targets_core::secrets::mask;
@@ -13,12 +14,13 @@ const MESSAGE_CHARS_MAX: usize = 120;
 const FRAME_CHARS_MAX: usize = 200;
 const FRAMES_MAX: usize = 80;
 
-/// `hit_ns` is the time at which the fault met its call.
+/// `hit_ns` is the time at which the fault met its call, and `calling_lines` are the baseline's.
 pub(super) fn test_outcome(
     end: &CommandEnd,
     (failure, stack): (&BodyFailure, &[String]),
     calls: &[Call],
     hit_ns: Option<u64>,
+    calling_lines: &BTreeSet<u32>,
 ) -> TestOutcome {
     let how = match end {
         CommandEnd::Failed(how) => how,
@@ -42,9 +44,18 @@ pub(super) fn test_outcome(
             |(began, ended): &(u64, u64)| hit_ns.is_some_and(|it| (*began..=*ended).contains(&it));
         !it.sources_ns.is_empty() && !it.sources_ns.iter().any(is_hit)
     });
+    // On a broken connection, a further call fails before anything is sent.
+    let may_have_tried_call = first.is_some_and(|it| {
+        let is_later_call =
+            |(line, began): &(u32, u64)| Some(*began) > hit_ns && calling_lines.contains(line);
+        it.sources_ns.is_empty() || it.source_lines_ns.iter().any(is_later_call)
+    });
     let went_on = match is_assertion {
-        // On a broken connection, a further call fails before anything is sent.
-        Some(false) => is_from_later_statement && (has_further_call || has_broken_connection),
+        Some(false) => {
+            is_from_later_statement
+                && (has_further_call
+                    || has_broken_connection && (may_have_tried_call || is_about_other_state))
+        }
         Some(true) => has_further_call || is_from_later_statement && is_about_other_state,
         None => has_further_call,
     };
@@ -60,6 +71,15 @@ pub(super) fn test_outcome(
     let hit_line = hit_line.filter(|_| has_broken_connection);
     let last_line = failure.last_line;
     TestOutcome { end, message, went_on, hit_line, last_line, ..<_>::default() }
+}
+
+/// The lines during which the test has sent a request.
+pub(super) fn calling_lines(runs: &[LineRun], calls: &[Call]) -> BTreeSet<u32> {
+    let requests = BTreeSet::from_iter(own_calls(calls).flat_map(|it| it.request_times_ns.clone()));
+    let line_with_request = |LineRun(line, began, ended): &LineRun| {
+        requests.range(*began..).next().is_some_and(|sent| sent <= ended).then_some(*line)
+    };
+    runs.iter().filter_map(line_with_request).collect()
 }
 
 pub(super) fn shown_stack(stack: &[String]) -> Vec<String> {

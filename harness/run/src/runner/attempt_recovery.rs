@@ -112,7 +112,7 @@ impl Attempt<'_> {
 
     fn keeps_all_fixtures(&self, command: &TestCommand<'_>) -> bool {
         command.can_repeat_body()
-            && self.case.spec.baseline.is_some_and(|it| it.keeps_all_fixtures)
+            && self.baseline().keeps_all_fixtures
             && self.case.checks().enforces(FIXTURE_RECOVERY)
     }
 
@@ -163,7 +163,7 @@ impl Attempt<'_> {
 
     /// A teardown that swallows its error still makes other calls than it does without a fault.
     fn is_teardown_suspect(&self) -> bool {
-        let usual = self.case.spec.baseline.unwrap_or_default().fixture_messages;
+        let usual = self.baseline().fixture_messages;
         usual > 0 && self.fixtures.get().is_none_or(|it| it.messages != usual)
     }
 
@@ -274,7 +274,7 @@ impl Attempt<'_> {
         failed_line: Option<u32>,
     ) -> io::Result<Result<Recovery, Undecided>> {
         let (deadline, mut is_process_stuck) = (self.recovery_deadline(), false);
-        let repeats = self.case.spec.baseline.is_some_and(|it| it.repeats_body);
+        let repeats = self.baseline().repeats_body;
         if command.is_waiting() {
             self.nemesis.restart_call_count().await;
         }

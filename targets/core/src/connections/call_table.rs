@@ -12,6 +12,8 @@ use std::collections::{BTreeMap, BTreeSet};
 pub(super) const CALLS_MAX: usize = 500;
 /// Tokens are collected from so many requests of a call, and up to this number.
 const TOKENS_MAX: usize = 1000;
+/// The times of further requests of a call are not kept.
+const REQUEST_TIMES_MAX: usize = 10_000;
 
 #[derive(Debug, Default)]
 pub(super) struct CallTable {
@@ -97,6 +99,7 @@ impl Entry {
             tokens_of_repetitions: Vec::new(),
             last_answered_ns: None,
             answered_after_hit_ns: None,
+            request_times_ns: Vec::new(),
             unreadable_age_ms: None,
         };
         Self { call, inner_variants: Default::default(), has_committed: false, unreadable_ns: None }
@@ -119,6 +122,12 @@ impl Entry {
         call.longest_pause_ms = call.longest_pause_ms.max(exchange.pause_ns / 1_000_000);
         if request.class == Class::Boundary {
             return;
+        }
+        if exchange.is_new
+            && call.caller == Endpoint::Clients
+            && call.request_times_ns.len() < REQUEST_TIMES_MAX
+        {
+            call.request_times_ns.push(*request_ns);
         }
         if !exchange.is_new && answer.is_some_and(|it| !matches!(it, Outcome::Status(500.., _))) {
             call.last_answered_ns = call.last_answered_ns.max(Some(*request_ns));

@@ -186,8 +186,18 @@ pub struct Call {
     /// When its first request after the hit of a fault was sent that got a reply. Server errors
     /// do not count if the clients have got one for a request from before the hit.
     pub answered_after_hit_ns: Option<u64>,
+    /// When the clients sent it, up to a limit. Empty for other callers.
+    pub request_times_ns: Vec<u64>,
     /// How long before the end of the observation its last new unreadable request was sent.
     pub unreadable_age_ms: Option<u64>,
+}
+
+impl Call {
+    /// For a change of the clock to which they refer.
+    pub fn times_mut(&mut self) -> impl Iterator<Item = &mut u64> {
+        let answers = self.last_answered_ns.iter_mut().chain(&mut self.answered_after_hit_ns);
+        answers.chain(&mut self.request_times_ns)
+    }
 }
 
 /// How often and when a call was made.

@@ -39,7 +39,9 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::mpsc::{Receiver, Sender, SyncSender, channel, sync_channel};
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
-use targets_core::connections::{ConnectionFault, Decision, Hits, InterceptionState, Interceptor};
+use targets_core::connections::{
+    Call, ConnectionFault, Decision, Hits, InterceptionState, Interceptor,
+};
 use targets_core::environment::{EnvironmentError, LinkCounters};
 use targets_core::events::EventHub;
 use targets_core::links::{Endpoint, LinkMatrix};
@@ -304,11 +306,8 @@ impl Rim {
                 }
                 Order::Release(id, hits) => {
                     let mut ended = self.interceptor.end(id, self.now_ns());
-                    let times = ended
-                        .calls
-                        .iter_mut()
-                        .flat_map(|it| [&mut it.last_answered_ns, &mut it.answered_after_hit_ns]);
-                    times.flatten().for_each(|time| *time += self.started_ns);
+                    let times = ended.calls.iter_mut().flat_map(Call::times_mut);
+                    times.for_each(|time| *time += self.started_ns);
                     let _ = hits.send(ended);
                     for (_, link, packet) in
                         Vec::from_iter(self.held.extract_if(.., |it| it.0 == id))

@@ -209,7 +209,7 @@ impl Strategy for Explorer {
         {
             (attempt.state, attempt.tries) = (State::Running, attempt.tries + 1);
             (spec.scenario, spec.attempt) = (Some(attempt.step.clone()), exploration.mode);
-            let mut baseline = exploration.baseline;
+            let mut baseline = exploration.baseline.clone();
             baseline.keeps_all_fixtures &= !attempt.renews_fixtures;
             (baseline.last_line, baseline.effects_until_line) =
                 attempt.effects_until_line.unwrap_or_default();
@@ -245,7 +245,7 @@ impl Strategy for Explorer {
         }
         let mut attempts = exploration.attempts.iter();
         let Some(position) = attempts.position(|it| Some(&it.step) == step.as_ref()) else {
-            match observed.case.spec.baseline.map_or(0, |it| it.last_line) {
+            match observed.case.spec.baseline.as_ref().map_or(0, |it| it.last_line) {
                 0 => {
                     exploration.refusal =
                         exploration.plan(observed, self).err().map(|it| it.to_string());
