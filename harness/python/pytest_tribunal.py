@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import _thread
 import ast
+import collections
 import contextlib
 import functools
 import gc
@@ -45,7 +46,9 @@ _STACK_LINES_MAX = 80
 _EXCEPTIONS_MAX = 20
 _LINES_MAX = 1000
 _SOURCES_MAX = 100
-_SOURCE_LINES_MAX = 20
+_SITES_MAX = 500
+_ENTRIES_MAX = 100
+_RESUMABLE = inspect.CO_GENERATOR | inspect.CO_COROUTINE | inspect.CO_ASYNC_GENERATOR
 _ASSERTIONS = (AssertionError, pytest.fail.Exception)
 
 
@@ -215,7 +218,8 @@ def _related_exceptions(error: BaseException) -> list[BaseException]:
     """Returns an exception, its contexts, and the members of groups, such as a TaskGroup's."""
     found = [error]
     for known in found:  # The list grows.
-        members = getattr(known, "exceptions", ())
+        # The `__getattr__` of an exception may raise any error.
+        members = getattr(known, "exceptions", ()) if hasattr(type(known), "exceptions") else ()
         for other in (known.__context__, *(members if isinstance(members, tuple) else ())):
             is_new = isinstance(other, BaseException) and all(it is not other for it in found)
             if other is not None and is_new and len(found) < _EXCEPTIONS_MAX:
@@ -274,16 +278,20 @@ def _value_of(expression: ast.expr, frame: FrameType) -> object:
     return frame.f_locals.get(getattr(expression, "id", ""))
 
 
-def _named_futures(statement: ast.stmt, frame: FrameType) -> set[str]:
-    names = _variables(_own_parts(statement)[1])
-    return {it for it in names if _holds_future(frame.f_locals.get(it))}
+def _named_results(node: ast.AST) -> set[str]:
+    """Returns the targets of `:=`. Those in arguments are inputs of a call, and not its result."""
+    if isinstance(node, ast.Call):
+        return _named_results(node.func)
+    names = _variables([node.target]) if isinstance(node, ast.NamedExpr) else set()
+    return names.union(*map(_named_results, ast.iter_child_nodes(node)))
 
 
 def _changed_variables(statement: ast.stmt, frame: FrameType) -> set[str]:
     """Returns what a statement assigns, the collection that it fills, and the futures it awaits."""
-    changed = _variables(_own_parts(statement)[0])
+    targets, values = _own_parts(statement)
+    changed = _variables(targets).union(*map(_named_results, values))
     # A future that is merely pending during the fault may be a check of the test's own.
-    changed |= _named_futures(statement, frame)
+    changed |= {it for it in _variables(values) if _holds_future(frame.f_locals.get(it))}
     if isinstance(statement, ast.Expr) and isinstance(statement.value, ast.Call):
         receiver = getattr(statement.value.func, "value", None)
         if receiver and type(_value_of(receiver, frame)) in (list, dict, set):
@@ -297,32 +305,21 @@ def _parse_statements(path: str) -> list[ast.stmt]:
     return [it for it in ast.walk(tree) if isinstance(it, ast.stmt)]
 
 
-def _line_id(path: str, line: int) -> int:
-    """It is stored with a finding, so it does not depend on where the project is."""
-    return zlib.crc32(os.fsencode(f"{os.path.basename(path)}:{line}"))
-
-
 class _Statements:
     """The statements that have run in one frame, to find those on which a failure depends."""
 
     def __init__(self, frame: FrameType, spans_of: Callable[[int], list[tuple[int, int]]]) -> None:
-        self._frame = frame
+        # If the project has been moved, cached code may still have its old path.
+        path = frame.f_globals.get("__file__") or frame.f_code.co_filename
         spans = {
             statement: sorted(span for it in _lines_of(statement) for span in spans_of(it))
-            for statement in _parse_statements(frame.f_code.co_filename)
+            for statement in _parse_statements(path)
         }
         self.spans = {statement: runs for statement, runs in spans.items() if runs}
         self._changed = {it: _changed_variables(it, frame) for it in self.spans}
 
     def at_line(self, line: int) -> list[ast.stmt]:
         return [it for it in self.spans if line in _lines_of(it)]
-
-    def line_starts(self, statements: list[ast.stmt], run: int) -> list[tuple[int, int]]:
-        """Returns the ids of their lines, each with the start of one run of its statement."""
-        path = self._frame.f_code.co_filename
-        # The calls during the wait for a future are those of the statement that has started it.
-        own = (it for it in statements if not _named_futures(it, self._frame))
-        return [(_line_id(path, at), self.spans[it][run][0]) for it in own for at in _lines_of(it)]
 
     def sources(self, failed: list[ast.stmt], captured: Iterable[str]) -> list[ast.stmt]:
         """Returns the other statements that decide these, which also read captured variables."""
@@ -375,10 +372,6 @@ class _LineTimes:
     def run_until(self, ended_ns: int) -> None:
         self.spans_ns[-1] = (self.spans_ns[-1][0], ended_ns)
 
-    def single_runs(self) -> list[tuple[int, int]]:
-        """Past the limit, the last span also covers other lines, so it is cut to the last run."""
-        return self.spans_ns[:-1] + [(self.began_ns, ended) for _, ended in self.spans_ns[-1:]]
-
 
 def _line_key(frame: FrameType, line: int) -> tuple[int, str, int]:
     return id(frame), frame.f_code.co_filename, line
@@ -392,6 +385,63 @@ def _join_spans(spans: list[tuple[int, int]]) -> list[tuple[int, int]]:
     by_gap = sorted(range(1, len(spans)), key=lambda it: ends[it - 1] - starts[it])
     cuts = [0, *sorted(by_gap[: _SOURCES_MAX - 1]), len(spans)]
     return [(starts[cuts[it]], ends[cuts[it + 1] - 1]) for it in range(len(cuts) - 1)]
+
+
+class _CallSites:
+    """When the test's code has called which function, which shows where it sends its requests.
+
+    A site is a line with the name of a function. It lasts until the next site of its frame, so it
+    includes a following `await`, and calls of C functions, which cannot be traced.
+    """
+
+    def __init__(self, now_ns: Callable[[], int]) -> None:
+        self._now_ns = now_ns
+        # By the id of a frame: its current site, and when that began.
+        self._current: dict[int, tuple[int, int]] = {}
+        # By site: the length and the start of its longest run.
+        self._longest: dict[int, tuple[int, int]] = {}
+        self._last_submission = 0
+        self._entries_ns: dict[int, collections.deque[int]] = {}
+
+    def enter(self, frame: FrameType, function: str) -> None:
+        self.extend(frame)
+        file = frame.f_code.co_filename.rpartition("/")[2]
+        site = zlib.crc32(f"{file}:{frame.f_lineno}:{function}".encode(errors="replace"))
+        now = self._now_ns()
+        self._current[id(frame)] = (site, now)
+        self._entries_ns.setdefault(site, collections.deque(maxlen=_ENTRIES_MAX)).append(now)
+
+    def enter_executor(self, frame: FrameType, function: str) -> None:
+        """Another thread may send its request before the test waits, so a wait is no new call."""
+        if function in ("submit", "map"):
+            self.enter(frame, function)
+            self._last_submission, _ = self._current[id(frame)]
+        else:
+            self.extend(frame)
+            self._current[id(frame)] = (self._last_submission, self._now_ns())
+
+    def extend(self, frame: FrameType) -> None:
+        """Notes that the current site of a frame has lasted until now."""
+        if id(frame) in self._current:
+            site, began = self._current[id(frame)]
+            run = (self._now_ns() - began, began)
+            self._longest[site] = max(self._longest.get(site, run), run)
+
+    def forget(self, frame: FrameType) -> None:
+        self._current.pop(id(frame), None)
+
+    def longest_runs(self) -> list[tuple[int, int, int]]:
+        """A run that waits for a reply is long, so the short ones can be left out."""
+        longest = sorted(self._longest.copy().items(), key=lambda it: it[1])[-_SITES_MAX:]
+        return [(site, began, began + length) for site, (length, began) in longest]
+
+    def last_entries(self, moments_ns: list[int]) -> list[tuple[int, int]]:
+        """Returns when each site was last entered before each of these moments."""
+        found = set()
+        for site, entries in self._entries_ns.copy().items():
+            for moment in moments_ns:
+                found.add((site, max((it for it in entries.copy() if it < moment), default=0)))
+        return sorted(found, key=lambda it: it[1])[-_SITES_MAX:]
 
 
 class _ExploredTest:
@@ -415,6 +465,7 @@ class _ExploredTest:
         # By the ids of an exception and of its first frame: when the latest statement began before
         # it was raised, and in which thread it was raised.
         self._origins: dict[tuple[int, int], tuple[int, int]] = {}
+        self._sites = _CallSites(self._now_ns)
         self._statement_began_ns = 0
         self._code: object = None
         self._last_line: int | None = None
@@ -541,6 +592,7 @@ class _ExploredTest:
             _thread.start_new_thread(self._watch, arguments)
         self._lines_reached_ns, self._line_times, self._current_lines = {}, {}, {}
         self._calls, self._origins, self._earlier_tracer = {}, {}, sys.gettrace()
+        self._sites = _CallSites(self._now_ns)
         self._earlier_thread_tracer = getattr(threading, "_trace_hook", None)
         threading.settrace(self._trace)
         sys.settrace(self._trace)
@@ -567,6 +619,7 @@ class _ExploredTest:
 
     def _trace(self, frame: FrameType, event: str, argument: Any) -> Any:
         """Notes when each statement begins and raises, which shows whether it got past a fault."""
+        self._trace_sites(frame, event)
         if not self._is_test_code(frame):
             return self._trace_origins(frame, event, argument)
         if event == "exception":
@@ -591,6 +644,26 @@ class _ExploredTest:
                 self._lines_reached_ns.setdefault(frame.f_lineno, self._now_ns())
         return self._trace
 
+    def _trace_sites(self, frame: FrameType, event: str) -> None:
+        caller, name = frame.f_back, frame.f_code.co_name
+        if event == "line":
+            self._sites.enter(frame, "")
+        elif event == "return":
+            self._sites.extend(frame)
+            if caller and self._is_test_code(caller) and not frame.f_code.co_flags & _RESUMABLE:
+                self._sites.enter(caller, f"after {name}")
+        elif event == "call" and frame.f_trace is None:
+            self._sites.forget(frame)
+            if caller is None or not self._is_test_code(caller):
+                return
+            if self._is_test_code(frame):  # A helper has sites of its own.
+                self._sites.extend(caller)
+                self._sites.forget(caller)
+            elif frame.f_globals.get("__package__") == "concurrent.futures":
+                self._sites.enter_executor(caller, name)
+            else:
+                self._sites.enter(caller, name)
+
     def _begin_line(self, frame: FrameType) -> None:
         now = self._statement_began_ns = self._now_ns()
         if id(frame) in self._current_lines:
@@ -599,42 +672,24 @@ class _ExploredTest:
         self._current_lines[id(frame)] = times
         times.begin(now)
 
-    def _longest_runs(self) -> list[tuple[int, int, int]]:
-        """Shows which lines make calls. Of many runs, those with a call are among the longest."""
-        by_line: dict[int, list[tuple[int, int]]] = {}
-        for (_, path, line), times in list(self._line_times.items()):
-            by_line.setdefault(_line_id(path, line), []).extend(times.single_runs())
-        ranked = [
-            (rank, began - ended, (line, began, ended))
-            for line, runs in by_line.items()
-            for rank, (began, ended) in enumerate(sorted(runs, key=lambda it: it[0] - it[1]))
-        ]
-        return [run for _, _, run in sorted(ranked)[:_LINES_MAX]]
-
-    def _describe_sources(self, places: list[tuple[FrameType, int]]) -> dict[str, object]:
-        """Describes the statements whose results have led to a failure at these places."""
+    def _source_times(self, places: list[tuple[FrameType, int]]) -> list[tuple[int, int]]:
+        """Returns when the statements ran whose results have led to a failure at these places."""
         if "end_lineno" not in ast.stmt._attributes:  # Python 3.7 lacks it.
-            return {}
-        spans: list[tuple[int, int]] = []
-        lines: list[tuple[int, int]] = []
+            return []
+        spans = []
         for (frame, line), callee in zip(places, [*(it[0] for it in places[1:]), None]):
             try:
                 statements = _Statements(frame, functools.partial(self._spans_of, frame))
-            except (SyntaxError, ValueError):
-                return {}
+            except (SyntaxError, ValueError, RecursionError):
+                return []
             failed = statements.at_line(line)
             sources = statements.sources(failed, callee.f_code.co_freevars if callee else ())
-            lines += statements.line_starts(sources, run=0)
             runs = [span for it in sources for span in statements.spans[it]]
             if callee is None:
-                lines += statements.line_starts(failed, run=-1)
                 spans += runs + [span for it in failed for span in statements.spans[it]]
             else:
                 spans += self._argument_times(frame, failed, runs, callee)
-        return {
-            "sources_ns": _join_spans(sorted(set(spans))),
-            "source_lines_ns": sorted(lines, key=lambda it: it[1])[-_SOURCE_LINES_MAX:],
-        }
+        return _join_spans(sorted(set(spans)))
 
     def _argument_times(
         self, frame: FrameType, call: list[ast.stmt], runs: list[tuple[int, int]], callee: FrameType
@@ -662,14 +717,16 @@ class _ExploredTest:
         frames = traceback.extract_tb(error.__traceback__)
         line = next((it.lineno for it in reversed(frames) if it.filename == self._path), None)
         message = _describe_error(error).splitlines()[0]
-        exceptions = filter(None, map(self._describe_exception, _related_exceptions(error)[::-1]))
+        related = map(self._describe_exception, _related_exceptions(error)[::-1])
+        exceptions = sorted(filter(None, related), key=lambda it: it["raised_ns"])
         return {
             "is_assertion": isinstance(error, _ASSERTIONS),
             "message": message.replace("AssertionError: ", "", 1),
             "failed_line": line,
             "last_line": max(self._lines_reached_ns, default=None),
             "lines_reached_ns": list(self._lines_reached_ns.items())[:_LINES_MAX],
-            "exceptions": sorted(exceptions, key=lambda it: it["raised_ns"]),
+            "sites_entered_ns": self._sites.last_entries([it["raised_ns"] for it in exceptions]),
+            "exceptions": exceptions,
         }
 
     def _describe_exception(self, error: BaseException) -> dict[str, Any] | None:
@@ -693,7 +750,7 @@ class _ExploredTest:
             "is_assertion": isinstance(error, _ASSERTIONS),
             "began_ns": origin if is_deferred else began,
             "raised_ns": times[-1].raised_ns,
-            **self._describe_sources(places[-_FRAMES_MAX:]),
+            "sources_ns": self._source_times(places[-_FRAMES_MAX:]),
         }
 
     def _end(self, has_passed: bool, error: BaseException | None) -> None:
@@ -704,8 +761,8 @@ class _ExploredTest:
         self._body_lock = self._abort_line = None
         has_passed = (has_passed or isinstance(error, _PastLastLine)) and not self._failed_subtest
         failure = self._failed_subtest or self._describe_failure(error)
-        runs = self._longest_runs() if has_passed else []
-        self._order = self._announce("ended", has_passed=has_passed, line_runs=runs, **failure)
+        runs = self._sites.longest_runs() if has_passed else []
+        self._order = self._announce("ended", has_passed=has_passed, site_runs=runs, **failure)
         while self._order == "check":
             try:
                 self._check_invariant()

@@ -53,7 +53,7 @@ pub(super) fn do_steps(flags: DoFlags) -> Result<Ending, Failure> {
             end => {
                 let is_assertion = (end == "error").then_some(false);
                 let failure = BodyFailure { is_assertion, ..BodyFailure::default() };
-                Announcement::Ended { has_passed: end == "passed", line_runs: Vec::new(), failure }
+                Announcement::Ended { has_passed: end == "passed", site_runs: Vec::new(), failure }
             }
         };
         // The same test also runs without Tribunal.

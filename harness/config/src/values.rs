@@ -205,9 +205,9 @@ pub struct Baseline {
     /// The value of `effects` for a test that ends after that line.
     #[serde(default)]
     pub effects_until_line: u64,
-    /// The ids of the lines of the test's code that make a call.
+    /// The ids of the call sites in the test's code that send a request.
     #[serde(default)]
-    pub calling_lines: BTreeSet<u32>,
+    pub calling_sites: BTreeSet<u32>,
 }
 
 impl std::fmt::Display for Baseline {
@@ -221,8 +221,8 @@ impl std::fmt::Display for Baseline {
         if self.last_line > 0 {
             write!(f, ",line={},effects-until-line={}", self.last_line, self.effects_until_line)?;
         }
-        for line in &self.calling_lines {
-            write!(f, ",caller={line}")?;
+        for site in &self.calling_sites {
+            write!(f, ",site={site}")?;
         }
         match self.fixture_messages {
             0 => Ok(()),
@@ -246,8 +246,8 @@ impl std::str::FromStr for Baseline {
                 (_, Some(("effects", Ok(count)))) => baseline.effects = count,
                 (_, Some(("line", Ok(line @ ..=LINE_MAX)))) => baseline.last_line = line as u32,
                 (_, Some(("effects-until-line", Ok(count)))) => baseline.effects_until_line = count,
-                (_, Some(("caller", Ok(line @ ..=LINE_MAX)))) => {
-                    baseline.calling_lines.insert(line as u32);
+                (_, Some(("site", Ok(site @ ..=LINE_MAX)))) => {
+                    baseline.calling_sites.insert(site as u32);
                 }
                 (_, Some(("accepted", Ok(count)))) => baseline.accepted_writes = count,
                 (_, Some(("fixtures", Ok(count)))) => baseline.fixture_messages = count,

@@ -70,9 +70,9 @@ pub enum Announcement {
     },
     Ended {
         has_passed: bool,
-        /// Only for a body that has passed.
+        /// The longest run of each site, if the body has passed.
         #[serde(default)]
-        line_runs: Vec<LineRun>,
+        site_runs: Vec<SiteRun>,
         #[serde(flatten)]
         failure: BodyFailure,
     },
@@ -86,10 +86,10 @@ pub enum Announcement {
     },
 }
 
-/// A line of the test's code, by an id that is the same in every process, and when one of its runs
-/// began and ended.
+/// The id of a call site in the test's code, and when one of its runs began and ended. A site is a
+/// line together with the function that it calls, and has the same id in every process.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
-pub struct LineRun(pub u32, pub u64, pub u64);
+pub struct SiteRun(pub u32, pub u64, pub u64);
 
 /// What a test knows about the failure of its body.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
@@ -104,6 +104,8 @@ pub struct BodyFailure {
     pub exceptions: Vec<RaisedException>,
     /// When it first reached each line of the test function.
     pub lines_reached_ns: Vec<(u32, u64)>,
+    /// When it last entered each site of a [`SiteRun`] before each of those exceptions.
+    pub sites_entered_ns: Vec<(u32, u64)>,
     /// The last line of the test function that it has reached.
     pub last_line: Option<u32>,
 }
@@ -119,9 +121,6 @@ pub struct RaisedException {
     /// Empty if that is not known.
     #[serde(default)]
     pub sources_ns: Vec<(u64, u64)>,
-    /// The lines of those statements, by the id of their [`LineRun`], and when each began.
-    #[serde(default)]
-    pub source_lines_ns: Vec<(u32, u64)>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -107,7 +107,7 @@ fn a_check_in_a_loop_or_on_the_broken_connection_does_not_hide_a_loss() {
 }
 
 #[test]
-fn a_returned_error_may_be_raised_by_a_statement_that_makes_no_call() {
+fn a_returned_error_may_be_raised_before_the_next_call() {
     let Some(project) = Project::new() else { return };
     let test_with = |body: &str| {
         format!(
@@ -125,43 +125,93 @@ def test(stock):
         "reply = {'id': 1} if stock.try_reserve(new_item()) else {}\n    reply['id']",
         "is_done = stock.try_reserve(new_item())\n    finish(is_done)",
         "results = [stock.try_reserve(it) for it in [new_item()]]\n    finish(all(results))",
+        "reply = {'id': 'cart'} if stock.try_reserve(new_item()) else {}\n    stock.has(reply['id'])",
+        "if (is_done := stock.try_reserve(new_item())): pass\n    finish(is_done)",
+        "is_done = stock.try_reserve(new_item())\n    assert is_done and not stock.has('cart')",
         "future = ThreadPoolExecutor().submit(stock.try_reserve, new_item())
     is_done = future.result()\n    finish(is_done)",
         "for index in range(1200):
         is_done = stock.try_reserve(new_item()) if index == 0 else stock.has('cart') or True
         if not is_done: raise RuntimeError",
     ] {
-        let expected = (0, &["got an error", "NOT TESTED: lost writes after 1 step"][..]);
+        let expected = (0, &["NOT TESTED: lost writes after 1 step"][..]);
         project.explore("none", LOST_WRITE, &test_with(body), expected);
     }
+}
+
+/// After a lost connection, it sends nothing more. It reports that for all calls but the first.
+const CLIENT: &str = "import uuid
+from stock import Stock
+class Client(Stock):
+    def save(self):
+        if self.has_lost_connection: return None
+        self.reserve(item := uuid.uuid4().hex)
+        return item
+    def load(self, item): return None if self.has_lost_connection else [self.has(item)]
+    def get(self, item): return self.load(item)[0]
+    async def fetch(self, item): return self.load(item)";
+
+fn test_with_client(body: &str) -> String {
+    format!(
+        "from client import Client
+from concurrent.futures import ThreadPoolExecutor
+def load(client, item): return client.load(item)
+def first(row): return row[0]
+async def in_tasks(client, item):
+    tasks = [asyncio.create_task(client.fetch(item))]
+    return await asyncio.gather(*tasks)
+def test():\n    client = Client()\n    {body}"
+    )
 }
 
 #[test]
 fn a_call_that_fails_on_the_broken_connection_counts_as_a_further_call() {
     let Some(project) = Project::new() else { return };
-    let client = "import uuid
-from stock import Stock
-class Client(Stock):
-    def save(self): self.reserve(item := uuid.uuid4().hex); return item
-    def load(self, item): return None if self.has_lost_connection else [self.has(item)]
-    def get(self, item): return self.load(item)[0]";
-    project.write("client.py", client);
+    project.write("client.py", CLIENT);
     for body in [
         "item = client.save()\n    client.get(item)",
-        "item = client.save()\n    row = client.load(item)\n    row[0]",
+        "item = client.save()\n    assert client.load(item)",
         "item = client.save()\n    row = load(client, item)\n    first(row)",
-        "item = client.save()\n    first([client.get(\n        item)])",
-        "items = ['cart']\n    for _ in range(2):
-        client.get(items[-1])\n        items = [client.save()]",
+        "item = client.save()\n    first(client.load(item))",
+        "item = client.save()\n    asyncio.run(in_tasks(client, item))[0][0]",
+        "item = client.save()\n    future = ThreadPoolExecutor().submit(client.load, item)
+    assert future.result()",
+        "items = [client.save() for _ in range(2)]\n    for item in items: len(item)",
     ] {
-        let test = format!(
-            "from client import Client
-def load(client, item): return client.load(item)
-def first(row): return row[0]
-def test():\n    client = Client()\n    {body}"
-        );
-        project.explore("swallow", LOST_WRITE, &test, (2, &["an effect is missing"]));
+        let expected = (2, &["an effect is missing"][..]);
+        project.explore("swallow", LOST_WRITE, &test_with_client(body), expected);
     }
+}
+
+#[test]
+fn a_finding_is_not_fixed_by_a_check_that_is_added_to_its_test() {
+    let Some(project) = Project::new() else { return };
+    project.write("client.py", CLIENT);
+    let test = test_with_client("item = client.save()");
+    project.explore("swallow", LOST_WRITE, &test, (1, &["an effect was lost"]));
+    let (test, verify) =
+        (test + "\n    client.get(item)", "tribunal verify store/explorations/*/findings/*.toml");
+    project.run(&format!("BUG=swallow {verify}"), &test, (2, &["an effect is missing"]));
+    project.run(verify, &test, (0, &["fixed"]));
+}
+
+#[test]
+fn an_unusual_exception_or_a_moved_project_does_not_hide_a_loss() {
+    let Some(project) = Project::new() else { return };
+    let with_fields = "class Refusal(Exception):
+    def __getattr__(self, name):
+        if name.startswith('_'): raise AttributeError(name)
+        return {}[name]
+def test(stock):
+    stock.reserve(item := new_item())
+    if not stock.has(item): raise Refusal";
+    project.explore("swallow", LOST_WRITE, with_fields, (2, &["failed (Refusal"]));
+    // Before version 9, pytest keeps the old path in the cached code of a test.
+    let moved = "def test(stock):
+    stock.reserve(new_item())
+    assert not stock.has_lost_connection
+test.__code__ = test.__code__.replace(co_filename='/moved/test_stock.py')";
+    project.explore("swallow", LOST_WRITE, moved, (2, &["an effect is missing"]));
 }
 
 #[test]

@@ -229,9 +229,9 @@ pub struct AttemptResult {
     pub test: TestOutcome,
     /// How many writing calls the test has made; zero unless the service has accepted each.
     pub accepted_writes: u64,
-    /// The ids of the lines of the test's code that have made a call in the baseline.
+    /// The ids of the call sites in the test's code that have sent a request in the baseline.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
-    pub calling_lines: BTreeSet<u32>,
+    pub calling_sites: BTreeSet<u32>,
     /// The servers that the baseline has contacted, and that are no roles.
     pub other_servers: BTreeSet<String>,
     /// Whether the fault met its call; nothing for the baseline, which has no fault.

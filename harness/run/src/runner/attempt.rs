@@ -6,7 +6,7 @@
 //! waits for the checks.
 
 use super::attempt_checks::{AttemptChecks, Invariants, POLL};
-use super::attempt_outcome::{calling_lines, own_calls, test_outcome};
+use super::attempt_outcome::{calling_sites, own_calls, test_outcome};
 use super::loopback_servers;
 use super::nemesis_thread::NemesisThread;
 use super::test_command::TestCommand;
@@ -111,9 +111,9 @@ impl Attempt<'_> {
         result.accepted_writes = accepted_writes(calls);
         let Hit { time_ns, released } = hit.unwrap_or_default();
         let announced = (&command.failure, &command.stack[..]);
-        result.test = test_outcome(&end, announced, calls, time_ns, &self.baseline().calling_lines);
+        result.test = test_outcome(&end, announced, calls, time_ns, &self.baseline().calling_sites);
         if is_baseline {
-            result.calling_lines = calling_lines(&command.line_runs, calls);
+            result.calling_sites = calling_sites(&command.site_runs, calls);
         }
         result.test.has_awaited_reply =
             !result.was_aborted && released.is_some_and(|it| it < ended);

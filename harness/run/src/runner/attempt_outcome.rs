@@ -4,7 +4,7 @@ use super::test_command::FAILED_ITS_TEST;
 use checkers_core::service::exploration::{TestEnd, TestOutcome};
 use checkers_core::service::test_command::CommandEnd;
 use checkers_core::words::quoted;
-use harness_control::{BodyFailure, LineRun};
+use harness_control::{BodyFailure, SiteRun};
 use std::collections::BTreeSet;
 use targets_core::connections::Call;
 use targets_core::links::Endpoint;
@@ -14,13 +14,13 @@ const MESSAGE_CHARS_MAX: usize = 120;
 const FRAME_CHARS_MAX: usize = 200;
 const FRAMES_MAX: usize = 80;
 
-/// `hit_ns` is the time at which the fault met its call, and `calling_lines` are the baseline's.
+/// `hit_ns` is the time at which the fault met its call, and `calling_sites` are the baseline's.
 pub(super) fn test_outcome(
     end: &CommandEnd,
     (failure, stack): (&BodyFailure, &[String]),
     calls: &[Call],
     hit_ns: Option<u64>,
-    calling_lines: &BTreeSet<u32>,
+    calling_sites: &BTreeSet<u32>,
 ) -> TestOutcome {
     let how = match end {
         CommandEnd::Failed(how) => how,
@@ -35,26 +35,25 @@ pub(super) fn test_outcome(
     let is_assertion = first.map(|it| it.is_assertion).or(failure.is_assertion);
     let is_from_later_statement = first.is_some_and(|it| Some(it.began_ns) > hit_ns);
     let raised_ns = first.map_or(u64::MAX, |it| it.raised_ns);
-    let has_further_call =
-        own_calls(calls).any(|it| it.answered_after_hit_ns.is_some_and(|sent| sent < raised_ns));
     let has_broken_connection =
         own_calls(calls).any(|it| it.hits.keys().any(|effect| !effect.is_error_response()));
+    let is_further_attempt = |(site, entered): &(u32, u64)| {
+        calling_sites.contains(site) && Some(*entered) > hit_ns && *entered < raised_ns
+    };
+    // On a broken connection, a further call may fail before anything is sent.
+    let has_further_call = own_calls(calls)
+        .any(|it| it.answered_after_hit_ns.is_some_and(|sent| sent < raised_ns))
+        || has_broken_connection && failure.sites_entered_ns.iter().any(is_further_attempt);
     let is_about_other_state = first.is_some_and(|it| {
         let is_hit =
             |(began, ended): &(u64, u64)| hit_ns.is_some_and(|it| (*began..=*ended).contains(&it));
         !it.sources_ns.is_empty() && !it.sources_ns.iter().any(is_hit)
     });
-    // On a broken connection, a further call fails before anything is sent.
-    let may_have_tried_call = first.is_some_and(|it| {
-        let is_later_call =
-            |(line, began): &(u32, u64)| Some(*began) > hit_ns && calling_lines.contains(line);
-        it.sources_ns.is_empty() || it.source_lines_ns.iter().any(is_later_call)
-    });
+    let has_unknown_sources = first.is_some_and(|it| it.sources_ns.is_empty());
     let went_on = match is_assertion {
         Some(false) => {
-            is_from_later_statement
-                && (has_further_call
-                    || has_broken_connection && (may_have_tried_call || is_about_other_state))
+            let may_be_check = is_about_other_state || has_unknown_sources;
+            is_from_later_statement && (has_further_call || has_broken_connection && may_be_check)
         }
         Some(true) => has_further_call || is_from_later_statement && is_about_other_state,
         None => has_further_call,
@@ -73,13 +72,13 @@ pub(super) fn test_outcome(
     TestOutcome { end, message, went_on, hit_line, last_line, ..<_>::default() }
 }
 
-/// The lines during which the test has sent a request.
-pub(super) fn calling_lines(runs: &[LineRun], calls: &[Call]) -> BTreeSet<u32> {
+/// The call sites during which the test has sent a request.
+pub(super) fn calling_sites(runs: &[SiteRun], calls: &[Call]) -> BTreeSet<u32> {
     let requests = BTreeSet::from_iter(own_calls(calls).flat_map(|it| it.request_times_ns.clone()));
-    let line_with_request = |LineRun(line, began, ended): &LineRun| {
-        requests.range(*began..).next().is_some_and(|sent| sent <= ended).then_some(*line)
+    let site_with_request = |SiteRun(site, began, ended): &SiteRun| {
+        requests.range(*began..).next().is_some_and(|sent| sent <= ended).then_some(*site)
     };
-    runs.iter().filter_map(line_with_request).collect()
+    runs.iter().filter_map(site_with_request).collect()
 }
 
 pub(super) fn shown_stack(stack: &[String]) -> Vec<String> {

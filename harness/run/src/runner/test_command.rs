@@ -4,7 +4,7 @@
 use super::test_turns::TestTurns;
 use checkers_core::service::test_command::CommandEnd;
 use harness_control::{
-    Announcement, BodyFailure, BodyOrder, CommandOrder, Connection, LineRun, Reply,
+    Announcement, BodyFailure, BodyOrder, CommandOrder, Connection, Reply, SiteRun,
 };
 use std::cell::RefCell;
 use std::io;
@@ -37,7 +37,7 @@ pub(super) struct TestCommand<'a> {
     /// What it has said about the last run of its body.
     pub(super) failure: BodyFailure,
     pub(super) stack: Vec<String>,
-    pub(super) line_runs: Vec<LineRun>,
+    pub(super) site_runs: Vec<SiteRun>,
 }
 
 impl<'a> TestCommand<'a> {
@@ -61,7 +61,7 @@ impl<'a> TestCommand<'a> {
             has_failed_fixtures: false,
             failure: BodyFailure::default(),
             stack: Vec::new(),
-            line_runs: Vec::new(),
+            site_runs: Vec::new(),
         }
     }
 
@@ -101,13 +101,13 @@ impl<'a> TestCommand<'a> {
         last_line: Option<u32>,
     ) -> io::Result<CommandEnd> {
         let began = Instant::now();
-        (self.failure, self.stack, self.line_runs) = Default::default();
+        (self.failure, self.stack, self.site_runs) = Default::default();
         let milliseconds = limit.saturating_sub(TIME_FOR_STACK).as_millis() as u64;
         let order = BodyOrder::Watch { milliseconds, last_line };
         loop {
             match self.advance(order, limit.saturating_sub(began.elapsed())).await? {
-                Ok(Announcement::Ended { has_passed: true, line_runs, .. }) => {
-                    self.line_runs = line_runs;
+                Ok(Announcement::Ended { has_passed: true, site_runs, .. }) => {
+                    self.site_runs = site_runs;
                     return Ok(CommandEnd::Succeeded);
                 }
                 Ok(Announcement::Ended { failure, .. }) => {

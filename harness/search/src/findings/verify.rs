@@ -8,6 +8,7 @@ use crate::analysis::symptom::{Cause, Symptom};
 use crate::execution::capacity::Purpose;
 use crate::execution::pool::Pool;
 use crate::execution::runner::{AttemptError, Runner};
+use crate::strategies::explore::case_without_fault;
 use harness_case::CaseDraft;
 use harness_config::exit::{Ending, Failure};
 use harness_config::terminal::screen::harmless_sentence;
@@ -140,6 +141,7 @@ impl Verifier<'_> {
         progress: &mut (dyn FnMut(usize, usize) + Send),
     ) -> Result<Verification, Failure> {
         let (runner, mut listed) = (self.runner, Listed::new(entry.clone()));
+        let draft = self.with_current_call_sites(draft.clone());
         let mut counts = RunCounts::default();
         let mut worst: Attempt = (RunResult::Passed, String::new(), None);
         let planned = self.planned_runs(entry);
@@ -182,6 +184,19 @@ impl Verifier<'_> {
             }
         }
         Ok(conclude(self, &listed, counts, worst))
+    }
+
+    /// An explored test may have been edited since its finding, so a run without a fault shows
+    /// again where it sends requests. If the test cannot run, the attempts report that.
+    fn with_current_call_sites(&self, mut draft: CaseDraft) -> CaseDraft {
+        if draft.spec.baseline.as_ref().is_some_and(|it| it.has_body)
+            && let Some(case) = case_without_fault(draft.clone())
+            && let Ok(observed) = self.runner.repeat(&case, &|| self.runner.is_stopped())
+            && let (Some(baseline), Some(result)) = (&mut draft.spec.baseline, &observed.attempt)
+        {
+            baseline.calling_sites.clone_from(&result.calling_sites);
+        }
+        draft
     }
 
     /// Nothing if the run was stopped.

@@ -23,7 +23,7 @@ use crate::space::calls;
 use checkers_core::reason::Reason;
 use checkers_core::service::calls::{Call, Calls};
 use checkers_core::service::exploration::{AttemptResult, Recovery, TestOutcome};
-use harness_case::CaseDraft;
+use harness_case::{CaseDraft, TestCase};
 use harness_config::checks::{CheckSetting, FIXTURE_RECOVERY};
 use harness_config::exit::Failure;
 use harness_config::values::{AttemptMode, Baseline};
@@ -282,6 +282,14 @@ impl Strategy for Explorer {
             exploration.plan_attempts(&seen, &observed.case, self);
         }
     }
+}
+
+/// One whole run of an attempt's test, without its fault.
+pub(crate) fn case_without_fault(mut attempt: CaseDraft) -> Option<TestCase> {
+    let spec = &mut attempt.spec;
+    (spec.scenario, spec.attempt) = (Some(BASELINE_STEP.to_owned()), Some(AttemptMode::Once));
+    spec.baseline.iter_mut().for_each(|it| it.last_line = 0);
+    attempt.resolve().ok()
 }
 
 /// The machine may have become busier since the baseline, so each try waits longer.

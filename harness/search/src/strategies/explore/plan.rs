@@ -264,8 +264,8 @@ impl Exploration {
             accepted_writes: if has_same_writes { first.accepted_writes } else { 0 },
             fixture_messages: repeated.first().map_or(0, |it| it.body.fixture_messages),
             keeps_all_fixtures,
-            // A call of another thread may fall into any line by chance.
-            calling_lines: &first.calling_lines & &second.calling_lines,
+            // A call of another thread may fall into any site by chance.
+            calling_sites: &first.calling_sites & &second.calling_sites,
             ..Baseline::default()
         };
         let orders =

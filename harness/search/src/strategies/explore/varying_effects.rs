@@ -1,11 +1,10 @@
 //! Two baselines can have the same number of effects by chance, if a test draws its data at random.
 //! Further runs without a fault tell that from an intermittent loss. Pure.
 
-use super::{BASELINE_STEP, summary};
+use super::{case_without_fault, summary};
 use crate::analysis::observation::Observation;
 use checkers_core::service::exploration::NewEffects;
 use harness_case::{CaseDraft, TestCase};
-use harness_config::values::AttemptMode;
 use harness_run::executor::outcome::CaseOutcome;
 
 /// The run without a fault that a lost effect is compared with.
@@ -21,10 +20,10 @@ impl LossControl {
     /// Nothing unless the attempt has lost an effect, and duplicated none.
     pub(crate) fn of(failed: &Observation) -> Option<Self> {
         let effects = effects_of(failed).filter(|it| it.is_short() && it.duplicate.is_none())?;
-        let mut spec = failed.case.spec.clone();
-        (spec.scenario, spec.attempt) = (Some(BASELINE_STEP.to_owned()), Some(AttemptMode::Once));
-        spec.baseline.iter_mut().for_each(|it| it.last_line = 0);
-        let case = CaseDraft { system: failed.case.system, spec }.resolve().ok()?;
+        let case = case_without_fault(CaseDraft {
+            system: failed.case.system,
+            spec: failed.case.spec.clone(),
+        })?;
         Some(Self { case, expected_effects: effects.expected })
     }
 
