@@ -8,7 +8,7 @@ use crate::analysis::symptom::{Cause, Symptom};
 use crate::execution::capacity::Purpose;
 use crate::execution::pool::Pool;
 use crate::execution::runner::{AttemptError, Runner};
-use crate::strategies::explore::case_without_fault;
+use crate::space::baseline::case_without_fault;
 use harness_case::CaseDraft;
 use harness_config::exit::{Ending, Failure};
 use harness_config::terminal::screen::harmless_sentence;

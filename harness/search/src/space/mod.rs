@@ -3,6 +3,7 @@
 pub(crate) mod admission;
 #[cfg(test)]
 mod admission_tests;
+pub(crate) mod baseline;
 pub(crate) mod calls;
 pub(crate) mod coverage;
 pub(crate) mod event_relations;

@@ -19,11 +19,12 @@ pub(crate) use varying_effects::LossControl;
 use super::{Knowledge, Proposal, Strategy};
 use crate::analysis::observation::Observation;
 use crate::analysis::symptom::Cause;
+use crate::space::baseline::BASELINE_STEP;
 use crate::space::calls;
 use checkers_core::reason::Reason;
 use checkers_core::service::calls::{Call, Calls};
 use checkers_core::service::exploration::{AttemptResult, Recovery, TestOutcome};
-use harness_case::{CaseDraft, TestCase};
+use harness_case::CaseDraft;
 use harness_config::checks::{CheckSetting, FIXTURE_RECOVERY};
 use harness_config::exit::Failure;
 use harness_config::values::{AttemptMode, Baseline};
@@ -38,8 +39,6 @@ use steps::Caller;
 use targets_core::seed::Seed;
 use varying_names::FixedToken;
 
-/// A finding needs a scenario, even if it has no fault.
-const BASELINE_STEP: &str = "wait 0s";
 const TRIES_MAX: u32 = 3;
 /// A request that depends on timing should not make the exploration unknown.
 const VANISHED_TRIES_MAX: u32 = 10;
@@ -282,14 +281,6 @@ impl Strategy for Explorer {
             exploration.plan_attempts(&seen, &observed.case, self);
         }
     }
-}
-
-/// One whole run of an attempt's test, without its fault.
-pub(crate) fn case_without_fault(mut attempt: CaseDraft) -> Option<TestCase> {
-    let spec = &mut attempt.spec;
-    (spec.scenario, spec.attempt) = (Some(BASELINE_STEP.to_owned()), Some(AttemptMode::Once));
-    spec.baseline.iter_mut().for_each(|it| it.last_line = 0);
-    attempt.resolve().ok()
 }
 
 /// The machine may have become busier since the baseline, so each try waits longer.

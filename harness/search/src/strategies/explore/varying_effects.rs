@@ -1,8 +1,9 @@
 //! Two baselines can have the same number of effects by chance, if a test draws its data at random.
 //! Further runs without a fault tell that from an intermittent loss. Pure.
 
-use super::{case_without_fault, summary};
+use super::summary;
 use crate::analysis::observation::Observation;
+use crate::space::baseline::case_without_fault;
 use checkers_core::service::exploration::NewEffects;
 use harness_case::{CaseDraft, TestCase};
 use harness_run::executor::outcome::CaseOutcome;
