@@ -7,8 +7,9 @@ that an old version of pytest or Python lacks.
 from __future__ import annotations
 
 import _thread
+import array
 import ast
-import collections
+import bisect
 import contextlib
 import functools
 import gc
@@ -46,9 +47,9 @@ _STACK_LINES_MAX = 80
 _EXCEPTIONS_MAX = 20
 _LINES_MAX = 1000
 _SOURCES_MAX = 100
-_SITES_MAX = 500
-_ENTRIES_MAX = 100
+_SITE_RUNS_MAX = 1_000_000
 _RESUMABLE = inspect.CO_GENERATOR | inspect.CO_COROUTINE | inspect.CO_ASYNC_GENERATOR
+_IMMUTABLE_TYPES = (type(None), bool, int, float, str, bytes)
 _ASSERTIONS = (AssertionError, pytest.fail.Exception)
 
 
@@ -299,6 +300,18 @@ def _changed_variables(statement: ast.stmt, frame: FrameType) -> set[str]:
     return changed
 
 
+def _names_in(expressions: list[ast.expr], context: type[ast.expr_context]) -> set[str]:
+    parts = (part for it in expressions for part in ast.walk(it))
+    return {it.id for it in parts if isinstance(it, ast.Name) and isinstance(it.ctx, context)}
+
+
+def _immutable_locals(frame: FrameType) -> set[str]:
+    """Returns the variables that only an assignment in this frame can change."""
+    private = set(frame.f_code.co_varnames) - set(frame.f_code.co_cellvars)
+    variables = frame.f_locals.items()
+    return private & {name for name, value in variables if type(value) in _IMMUTABLE_TYPES}
+
+
 @functools.lru_cache(maxsize=8)
 def _parse_statements(path: str) -> list[ast.stmt]:
     tree = ast.parse("".join(linecache.getlines(path)))
@@ -317,6 +330,7 @@ class _Statements:
         }
         self.spans = {statement: runs for statement, runs in spans.items() if runs}
         self._changed = {it: _changed_variables(it, frame) for it in self.spans}
+        self._immutable = _immutable_locals(frame)
 
     def at_line(self, line: int) -> list[ast.stmt]:
         return [it for it in self.spans if line in _lines_of(it)]
@@ -330,6 +344,23 @@ class _Statements:
             for source in writers + self._conditions(statement):
                 found += [] if source in found else [source]
         return found[len(failed) :]
+
+    def last_input_ns(self, failed: list[ast.stmt]) -> int:
+        """Returns when these statements, or a branch that may have led to them, last got input."""
+        branches = [it for it in self.spans if hasattr(it, "orelse") or hasattr(it, "cases")]
+        inputs, variables = [], set()
+        for statement in failed + branches:
+            # What a statement raises does not decide whether it fails.
+            values = [] if isinstance(statement, ast.Raise) else _own_parts(statement)[1]
+            names = _names_in(values[: 1 if isinstance(statement, ast.Assert) else None], ast.Load)
+            if names <= self._immutable:
+                variables |= names
+            else:
+                inputs.append(statement)
+        for statement in self.spans:
+            targets, values = _own_parts(statement)
+            inputs += [statement] if variables & _names_in(targets + values, ast.Store) else []
+        return max((ended for it in inputs for _, ended in self.spans[it]), default=0)
 
     def _writers(self, name: str, reader: ast.stmt) -> list[ast.stmt]:
         """Returns the statements whose change of a variable the reader may have seen."""
@@ -387,6 +418,16 @@ def _join_spans(spans: list[tuple[int, int]]) -> list[tuple[int, int]]:
     return [(starts[cuts[it]], ends[cuts[it + 1] - 1]) for it in range(len(cuts) - 1)]
 
 
+def _last_before(times_ns: Iterable[int], moment_ns: int) -> int:
+    return max((it for it in list(times_ns) if it < moment_ns), default=0)
+
+
+@functools.lru_cache(maxsize=4096)
+def _site_id(path: str, line: int, function: str) -> int:
+    """Is the same in every process, also if the project has been moved."""
+    return zlib.crc32(f"{path.rpartition('/')[2]}:{line}:{function}".encode(errors="replace"))
+
+
 class _CallSites:
     """When the test's code has called which function, which shows where it sends its requests.
 
@@ -394,54 +435,48 @@ class _CallSites:
     includes a following `await`, and calls of C functions, which cannot be traced.
     """
 
-    def __init__(self, now_ns: Callable[[], int]) -> None:
+    def __init__(self, now_ns: Callable[[], int], calling_sites: Iterable[int] = ()) -> None:
         self._now_ns = now_ns
+        self._calling_sites = frozenset(calling_sites)
+        # When the test has entered one of those sites, which send requests in the baselines.
+        self.attempts_ns: list[int] = []
         # By the id of a frame: its current site, and when that began.
         self._current: dict[int, tuple[int, int]] = {}
-        # By site: the length and the start of its longest run.
-        self._longest: dict[int, tuple[int, int]] = {}
+        # Three numbers for each run of a site: its id, its start and its end.
+        self._runs = array.array("q")
         self._last_submission = 0
-        self._entries_ns: dict[int, collections.deque[int]] = {}
 
-    def enter(self, frame: FrameType, function: str) -> None:
+    def enter(self, frame: FrameType, function: str) -> int:
         self.extend(frame)
-        file = frame.f_code.co_filename.rpartition("/")[2]
-        site = zlib.crc32(f"{file}:{frame.f_lineno}:{function}".encode(errors="replace"))
-        now = self._now_ns()
+        site, now = _site_id(frame.f_code.co_filename, frame.f_lineno, function), self._now_ns()
         self._current[id(frame)] = (site, now)
-        self._entries_ns.setdefault(site, collections.deque(maxlen=_ENTRIES_MAX)).append(now)
+        if site in self._calling_sites:
+            self.attempts_ns.append(now)
+        return site
 
     def enter_executor(self, frame: FrameType, function: str) -> None:
         """Another thread may send its request before the test waits, so a wait is no new call."""
         if function in ("submit", "map"):
-            self.enter(frame, function)
-            self._last_submission, _ = self._current[id(frame)]
+            self._last_submission = self.enter(frame, function)
         else:
             self.extend(frame)
             self._current[id(frame)] = (self._last_submission, self._now_ns())
 
     def extend(self, frame: FrameType) -> None:
         """Notes that the current site of a frame has lasted until now."""
-        if id(frame) in self._current:
-            site, began = self._current[id(frame)]
-            run = (self._now_ns() - began, began)
-            self._longest[site] = max(self._longest.get(site, run), run)
+        if id(frame) in self._current and len(self._runs) < 3 * _SITE_RUNS_MAX:
+            self._runs.fromlist([*self._current[id(frame)], self._now_ns()])
 
     def forget(self, frame: FrameType) -> None:
         self._current.pop(id(frame), None)
 
-    def longest_runs(self) -> list[tuple[int, int, int]]:
-        """A run that waits for a reply is long, so the short ones can be left out."""
-        longest = sorted(self._longest.copy().items(), key=lambda it: it[1])[-_SITES_MAX:]
-        return [(site, began, began + length) for site, (length, began) in longest]
-
-    def last_entries(self, moments_ns: list[int]) -> list[tuple[int, int]]:
-        """Returns when each site was last entered before each of these moments."""
-        found = set()
-        for site, entries in self._entries_ns.copy().items():
-            for moment in moments_ns:
-                found.add((site, max((it for it in entries.copy() if it < moment), default=0)))
-        return sorted(found, key=lambda it: it[1])[-_SITES_MAX:]
+    def running_at(self, sorted_times_ns: list[int]) -> list[int]:
+        """Returns the sites that were running at any of these times."""
+        numbers, found = iter(self._runs[:]), set()
+        for site, began, ended in zip(numbers, numbers, numbers):
+            if bisect.bisect_left(sorted_times_ns, began) < bisect.bisect(sorted_times_ns, ended):
+                found.add(site)
+        return sorted(found)
 
 
 class _ExploredTest:
@@ -465,6 +500,8 @@ class _ExploredTest:
         # By the ids of an exception and of its first frame: when the latest statement began before
         # it was raised, and in which thread it was raised.
         self._origins: dict[tuple[int, int], tuple[int, int]] = {}
+        # When an exception has passed through the test's code.
+        self._errors_ns: list[int] = []
         self._sites = _CallSites(self._now_ns)
         self._statement_began_ns = 0
         self._code: object = None
@@ -579,20 +616,22 @@ class _ExploredTest:
         order = self._send(
             "begins",
             can_repeat=True,
+            can_trace=True,
             has_invariant=self._invariant is not None,
             follows_failed_teardown=self._has_failed_teardown,
         )
         self._body_lock = _thread.allocate_lock()
         self._body_lock.acquire()
-        self._last_line = None
+        self._last_line, self._sites = None, _CallSites(self._now_ns)
         if isinstance(order, dict):
             self._last_line = order["watch"]["last_line"]
+            self._sites = _CallSites(self._now_ns, order["watch"]["calling_sites"])
             # Unlike a thread of `threading`, a test that looks for leaked threads does not see it.
             arguments = (self._body_lock, order["watch"]["milliseconds"] / 1000, _thread.get_ident())
             _thread.start_new_thread(self._watch, arguments)
         self._lines_reached_ns, self._line_times, self._current_lines = {}, {}, {}
-        self._calls, self._origins, self._earlier_tracer = {}, {}, sys.gettrace()
-        self._sites = _CallSites(self._now_ns)
+        self._calls, self._origins, self._errors_ns = {}, {}, []
+        self._earlier_tracer = sys.gettrace()
         self._earlier_thread_tracer = getattr(threading, "_trace_hook", None)
         threading.settrace(self._trace)
         sys.settrace(self._trace)
@@ -626,6 +665,8 @@ class _ExploredTest:
             # A generator of a fixture resumes in a line that began before the body.
             times = self._line_times.setdefault(_line_key(frame, frame.f_lineno), _LineTimes())
             times.raised_ns = self._now_ns()
+            if argument[0] is not StopIteration:  # It ends each `await`.
+                self._errors_ns.append(times.raised_ns)
             self._trace_origins(frame, event, argument)
         elif event == "call" and frame.f_trace is None:
             # Unlike a coroutine that resumes, a new frame only shares the id of an earlier one.
@@ -672,15 +713,31 @@ class _ExploredTest:
         self._current_lines[id(frame)] = times
         times.begin(now)
 
+    def _statements_of(self, frame: FrameType) -> _Statements | None:
+        if "end_lineno" not in ast.stmt._attributes:  # Python 3.7 lacks it.
+            return None
+        try:
+            return _Statements(frame, functools.partial(self._spans_of, frame))
+        except (SyntaxError, ValueError, RecursionError):
+            return None
+
+    def _decision_time(self, frame: FrameType, line: int) -> int:
+        """Returns the time after which no call could have prevented a failure at this line."""
+        statements = self._statements_of(frame)
+        failed = statements.at_line(line) if statements else []
+        if statements is None or not failed:
+            return sys.maxsize
+        called_ns, _ = self._calls.get(id(frame), (0, 0))
+        # An exception that the test has caught is a branch too.
+        caught_ns = _last_before(self._errors_ns, self._line_times[_line_key(frame, line)].began_ns)
+        return max(called_ns, caught_ns, statements.last_input_ns(failed))
+
     def _source_times(self, places: list[tuple[FrameType, int]]) -> list[tuple[int, int]]:
         """Returns when the statements ran whose results have led to a failure at these places."""
-        if "end_lineno" not in ast.stmt._attributes:  # Python 3.7 lacks it.
-            return []
         spans = []
         for (frame, line), callee in zip(places, [*(it[0] for it in places[1:]), None]):
-            try:
-                statements = _Statements(frame, functools.partial(self._spans_of, frame))
-            except (SyntaxError, ValueError, RecursionError):
+            statements = self._statements_of(frame)
+            if statements is None:
                 return []
             failed = statements.at_line(line)
             sources = statements.sources(failed, callee.f_code.co_freevars if callee else ())
@@ -725,7 +782,6 @@ class _ExploredTest:
             "failed_line": line,
             "last_line": max(self._lines_reached_ns, default=None),
             "lines_reached_ns": list(self._lines_reached_ns.items())[:_LINES_MAX],
-            "sites_entered_ns": self._sites.last_entries([it["raised_ns"] for it in exceptions]),
             "exceptions": exceptions,
         }
 
@@ -746,10 +802,13 @@ class _ExploredTest:
         # The innermost statement is that of the thread or task, if it runs the test's code.
         origin = min(origin, times[-1].began_ns)
         is_deferred = origin < began and (thread != own_thread or _is_result_of_task(error))
+        decided_ns = min(times[-1].raised_ns, self._decision_time(*places[-1]))
         return {
             "is_assertion": isinstance(error, _ASSERTIONS),
             "began_ns": origin if is_deferred else began,
             "raised_ns": times[-1].raised_ns,
+            "decided_ns": decided_ns,
+            "last_attempt_ns": _last_before(self._sites.attempts_ns, decided_ns),
             "sources_ns": self._source_times(places[-_FRAMES_MAX:]),
         }
 
@@ -761,8 +820,7 @@ class _ExploredTest:
         self._body_lock = self._abort_line = None
         has_passed = (has_passed or isinstance(error, _PastLastLine)) and not self._failed_subtest
         failure = self._failed_subtest or self._describe_failure(error)
-        runs = self._sites.longest_runs() if has_passed else []
-        self._order = self._announce("ended", has_passed=has_passed, site_runs=runs, **failure)
+        self._order = self._announce("ended", has_passed=has_passed, **failure)
         while self._order == "check":
             try:
                 self._check_invariant()
@@ -790,6 +848,8 @@ class _ExploredTest:
 
     def _announce(self, kind: str, **fields: object) -> str:
         order = self._send(kind, **fields)
+        if isinstance(order, dict) and "find-sites" in order:
+            order = self._send("found-sites", sites=self._sites.running_at(order["find-sites"]))
         if isinstance(order, dict):
             self._abort_line = order["abort-at"]
             return "repeat"

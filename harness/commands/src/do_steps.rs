@@ -47,13 +47,14 @@ pub(super) fn do_steps(flags: DoFlags) -> Result<Ending, Failure> {
         let announcement = match &*moment {
             "begins" => Announcement::Begins {
                 can_repeat: false,
+                can_trace: false,
                 has_invariant: false,
                 follows_failed_teardown: false,
             },
             end => {
                 let is_assertion = (end == "error").then_some(false);
                 let failure = BodyFailure { is_assertion, ..BodyFailure::default() };
-                Announcement::Ended { has_passed: end == "passed", site_runs: Vec::new(), failure }
+                Announcement::Ended { has_passed: end == "passed", failure }
             }
         };
         // The same test also runs without Tribunal.

@@ -235,7 +235,7 @@ impl std::str::FromStr for Baseline {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {
-        const LINE_MAX: u64 = u32::MAX as u64;
+        const U32_MAX: u64 = u32::MAX as u64;
         let mut baseline = Self::default();
         for part in text.split(',') {
             match (part, part.split_once('=').map(|(name, count)| (name, count.parse()))) {
@@ -244,9 +244,9 @@ impl std::str::FromStr for Baseline {
                 ("same-fixtures", _) => baseline.keeps_all_fixtures = true,
                 ("hung", _) => baseline.has_hung = true,
                 (_, Some(("effects", Ok(count)))) => baseline.effects = count,
-                (_, Some(("line", Ok(line @ ..=LINE_MAX)))) => baseline.last_line = line as u32,
+                (_, Some(("line", Ok(line @ ..=U32_MAX)))) => baseline.last_line = line as u32,
                 (_, Some(("effects-until-line", Ok(count)))) => baseline.effects_until_line = count,
-                (_, Some(("site", Ok(site @ ..=LINE_MAX)))) => {
+                (_, Some(("site", Ok(site @ ..=U32_MAX)))) => {
                     baseline.calling_sites.insert(site as u32);
                 }
                 (_, Some(("accepted", Ok(count)))) => baseline.accepted_writes = count,

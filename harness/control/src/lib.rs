@@ -23,6 +23,7 @@ mod variables;
 use nix::unistd::chown;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeSet;
 use std::fs::{self, DirBuilder, File, Permissions};
 use std::io;
 use std::net::IpAddr;
@@ -65,14 +66,15 @@ pub enum Request {
 pub enum Announcement {
     Begins {
         can_repeat: bool,
+        /// Whether it knows [`BodyOrder::Watch`] and [`BodyOrder::FindSites`]. The plugin of 0.3.0
+        /// does not, and a project may have kept a copy of it.
+        #[serde(default)]
+        can_trace: bool,
         has_invariant: bool,
         follows_failed_teardown: bool,
     },
     Ended {
         has_passed: bool,
-        /// The longest run of each site, if the body has passed.
-        #[serde(default)]
-        site_runs: Vec<SiteRun>,
         #[serde(flatten)]
         failure: BodyFailure,
     },
@@ -80,16 +82,14 @@ pub enum Announcement {
     Hangs {
         stack: Vec<String>,
     },
+    FoundSites {
+        sites: BTreeSet<u32>,
+    },
     Checked {
         error: Option<String>,
         is_violation: bool,
     },
 }
-
-/// The id of a call site in the test's code, and when one of its runs began and ended. A site is a
-/// line together with the function that it calls, and has the same id in every process.
-#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
-pub struct SiteRun(pub u32, pub u64, pub u64);
 
 /// What a test knows about the failure of its body.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
@@ -104,8 +104,6 @@ pub struct BodyFailure {
     pub exceptions: Vec<RaisedException>,
     /// When it first reached each line of the test function.
     pub lines_reached_ns: Vec<(u32, u64)>,
-    /// When it last entered each site of a [`SiteRun`] before each of those exceptions.
-    pub sites_entered_ns: Vec<(u32, u64)>,
     /// The last line of the test function that it has reached.
     pub last_line: Option<u32>,
 }
@@ -117,22 +115,32 @@ pub struct RaisedException {
     /// When the statement began that raised it, or during which another thread or task did.
     pub began_ns: u64,
     pub raised_ns: u64,
+    /// From this time on, no call could have prevented it. That is earlier than `raised_ns` if the
+    /// test has only checked local variables with immutable values since then.
+    pub decided_ns: u64,
+    /// When the test last entered one of the `calling_sites` before `decided_ns`, or 0.
+    pub last_attempt_ns: u64,
     /// When that statement ran, and those that have assigned the variables on which it depends.
     /// Empty if that is not known.
     #[serde(default)]
     pub sources_ns: Vec<(u64, u64)>,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "kebab-case")]
-pub enum BodyOrder {
+pub enum BodyOrder<'a> {
     Continue,
     /// Run the body, and announce its stack if it still runs after this time. With a last line,
     /// the body passes as soon as it gets beyond that.
     Watch {
         milliseconds: u64,
         last_line: Option<u32>,
+        /// The call sites that have sent requests in the baselines.
+        calling_sites: &'a BTreeSet<u32>,
     },
+    /// Announce the call sites that were running at these sorted times. A site is a line of the
+    /// test's code with the function that it calls, and has the same id in every process.
+    FindSites(&'a [u64]),
     /// Run only the body again, with all its fixtures.
     RepeatBody,
     /// Evaluate the test's invariant.

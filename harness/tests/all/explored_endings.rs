@@ -140,7 +140,7 @@ def test(stock):
 }
 
 /// After a lost connection, it sends nothing more. It reports that for all calls but the first.
-const CLIENT: &str = "import uuid
+const CLIENT: &str = "import time, uuid
 from stock import Stock
 class Client(Stock):
     def save(self):
@@ -149,6 +149,12 @@ class Client(Stock):
         return item
     def load(self, item): return None if self.has_lost_connection else [self.has(item)]
     def get(self, item): return self.load(item)[0]
+    def wait_or_load(self, item): return self.load(item) if item else time.sleep(0.2)
+    def refresh(self, order): order['row'] = self.load(order['item'])
+    def clean_up(self): self.has_lost_connection or self.has('cart')
+    def __enter__(self): return self
+    def __exit__(self, *error): self.clean_up()
+    async def close(self): self.clean_up()
     async def fetch(self, item): return self.load(item)";
 
 fn test_with_client(body: &str) -> String {
@@ -177,6 +183,54 @@ fn a_call_that_fails_on_the_broken_connection_counts_as_a_further_call() {
         "item = client.save()\n    future = ThreadPoolExecutor().submit(client.load, item)
     assert future.result()",
         "items = [client.save() for _ in range(2)]\n    for item in items: len(item)",
+        "item = client.save()\n    for it in (None, item): row = client.wait_or_load(it)\n    row[0]",
+    ] {
+        let expected = (2, &["an effect is missing"][..]);
+        project.explore("swallow", LOST_WRITE, &test_with_client(body), expected);
+    }
+}
+
+#[test]
+fn a_further_call_does_not_count_if_the_failure_was_decided_before_it() {
+    let Some(project) = Project::new() else { return };
+    project.write(
+        "client.py",
+        &CLIENT
+            .replace("self.reserve(item :=", "is_saved = self.try_reserve(item :=")
+            .replace("return item", "return item if is_saved else None"),
+    );
+    for body in [
+        "try: item = client.save()\n    finally: client.clean_up()\n    assert item",
+        "with client: item = client.save()\n    if item is None: raise RuntimeError('refused')",
+        "item = client.save()\n    call('GET', 'cart')\n    assert item.isalnum()",
+        "async def main():
+        item = client.save()
+        await client.close()
+        assert item is not None
+    asyncio.run(main())",
+    ] {
+        let expected = (0, &["NOT TESTED: lost writes after 1 step"][..]);
+        project.explore("none", LOST_WRITE, &test_with_client(body), expected);
+    }
+}
+
+#[test]
+fn a_further_call_counts_if_it_may_have_changed_an_object_or_a_branch() {
+    let Some(project) = Project::new() else { return };
+    project.write("client.py", CLIENT);
+    for body in [
+        "order = {'item': client.save()}\n    client.refresh(order)\n    assert order['row']",
+        "item = client.save()\n    print(row := client.load(item))\n    assert item and row",
+        "item = client.save()\n    if client.load(item):\n        return\n    assert not item",
+        "item, found = client.save(), None
+    try:
+        client.find(item)
+        found = item
+    except LookupError:
+        pass
+    assert found == item",
+        "def look():\n        nonlocal row\n        row = client.load(item)
+    row = item = client.save()\n    look()\n    assert row",
     ] {
         let expected = (2, &["an effect is missing"][..]);
         project.explore("swallow", LOST_WRITE, &test_with_client(body), expected);
@@ -193,6 +247,19 @@ fn a_finding_is_not_fixed_by_a_check_that_is_added_to_its_test() {
         (test + "\n    client.get(item)", "tribunal verify store/explorations/*/findings/*.toml");
     project.run(&format!("BUG=swallow {verify}"), &test, (2, &["an effect is missing"]));
     project.run(verify, &test, (0, &["fixed"]));
+}
+
+#[test]
+fn a_plugin_that_does_not_trace_gets_only_the_orders_of_its_release() {
+    let Some(project) = Project::new() else { return };
+    let script = r#"set -e
+        announce() { tribunal do --announce "$1" | grep -q '"continue"'; }
+        announce '{"begins":{"can_repeat":false,"has_invariant":false,"follows_failed_teardown":false}}'
+        redis-cli -h db rpush reserved "$(date +%N)" || true
+        announce '{"ended":{"has_passed":true,"failed_line":null}}'"#;
+    project.write("test.sh", script);
+    let line = format!("tribunal exec --explore --settle 100ms {LOST_WRITE} -- sh test.sh");
+    project.run(&line, "", (1, &["an effect was lost"]));
 }
 
 #[test]

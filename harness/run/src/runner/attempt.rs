@@ -6,7 +6,7 @@
 //! waits for the checks.
 
 use super::attempt_checks::{AttemptChecks, Invariants, POLL};
-use super::attempt_outcome::{calling_sites, own_calls, test_outcome};
+use super::attempt_outcome::{own_calls, request_times, test_outcome};
 use super::loopback_servers;
 use super::nemesis_thread::NemesisThread;
 use super::test_command::TestCommand;
@@ -20,6 +20,7 @@ use nemesis::engine::ClusterStatus;
 use nemesis::scenario::Scenario;
 use std::cell::{Cell, OnceCell};
 use std::io;
+use std::sync::LazyLock;
 use std::time::{Duration, Instant};
 use targets_core::connections::Call;
 use targets_core::inspection::Evaluation;
@@ -111,9 +112,10 @@ impl Attempt<'_> {
         result.accepted_writes = accepted_writes(calls);
         let Hit { time_ns, released } = hit.unwrap_or_default();
         let announced = (&command.failure, &command.stack[..]);
-        result.test = test_outcome(&end, announced, calls, time_ns, &self.baseline().calling_sites);
-        if is_baseline {
-            result.calling_sites = calling_sites(&command.site_runs, calls);
+        result.test = test_outcome(&end, announced, calls, time_ns);
+        if is_baseline && end == CommandEnd::Succeeded {
+            let times_ns = request_times(calls);
+            result.calling_sites = command.find_sites(&times_ns, case.spec.op_timeout).await?;
         }
         result.test.has_awaited_reply =
             !result.was_aborted && released.is_some_and(|it| it < ended);
@@ -149,8 +151,9 @@ impl Attempt<'_> {
         Ok(CommandEnd::Succeeded)
     }
 
-    pub(super) fn baseline(&self) -> Baseline {
-        self.case.spec.baseline.clone().unwrap_or_default()
+    pub(super) fn baseline(&self) -> &Baseline {
+        static EMPTY: LazyLock<Baseline> = LazyLock::new(Baseline::default);
+        self.case.spec.baseline.as_ref().unwrap_or(&EMPTY)
     }
 
     pub(super) fn is_baseline(&self) -> bool {
@@ -213,7 +216,7 @@ impl Attempt<'_> {
         let last_line = Some(self.baseline().last_line);
         let last_line = last_line.filter(|line| *line > 0 && self.is_baseline());
         match self.case.awaits_test_body() {
-            true => command.run_body(limit, last_line).await,
+            true => command.run_body(limit, last_line, &self.baseline().calling_sites).await,
             false => command.finish(limit).await,
         }
     }

@@ -4,9 +4,8 @@ use super::test_command::FAILED_ITS_TEST;
 use checkers_core::service::exploration::{TestEnd, TestOutcome};
 use checkers_core::service::test_command::CommandEnd;
 use checkers_core::words::quoted;
-use harness_control::{BodyFailure, SiteRun};
-use std::collections::BTreeSet;
-use targets_core::connections::Call;
+use harness_control::BodyFailure;
+use targets_core::connections::{Call, REQUEST_TIMES_MAX};
 use targets_core::links::Endpoint;
 use targets_core::secrets::mask;
 
@@ -14,13 +13,12 @@ const MESSAGE_CHARS_MAX: usize = 120;
 const FRAME_CHARS_MAX: usize = 200;
 const FRAMES_MAX: usize = 80;
 
-/// `hit_ns` is the time at which the fault met its call, and `calling_sites` are the baseline's.
+/// `hit_ns` is the time at which the fault met its call.
 pub(super) fn test_outcome(
     end: &CommandEnd,
     (failure, stack): (&BodyFailure, &[String]),
     calls: &[Call],
     hit_ns: Option<u64>,
-    calling_sites: &BTreeSet<u32>,
 ) -> TestOutcome {
     let how = match end {
         CommandEnd::Failed(how) => how,
@@ -34,16 +32,13 @@ pub(super) fn test_outcome(
     let first = failure.exceptions.iter().find(|it| Some(it.raised_ns) >= hit_ns);
     let is_assertion = first.map(|it| it.is_assertion).or(failure.is_assertion);
     let is_from_later_statement = first.is_some_and(|it| Some(it.began_ns) > hit_ns);
-    let raised_ns = first.map_or(u64::MAX, |it| it.raised_ns);
+    let decided_ns = first.map_or(u64::MAX, |it| it.decided_ns);
     let has_broken_connection =
         own_calls(calls).any(|it| it.hits.keys().any(|effect| !effect.is_error_response()));
-    let is_further_attempt = |(site, entered): &(u32, u64)| {
-        calling_sites.contains(site) && Some(*entered) > hit_ns && *entered < raised_ns
-    };
     // On a broken connection, a further call may fail before anything is sent.
     let has_further_call = own_calls(calls)
-        .any(|it| it.answered_after_hit_ns.is_some_and(|sent| sent < raised_ns))
-        || has_broken_connection && failure.sites_entered_ns.iter().any(is_further_attempt);
+        .any(|it| it.answered_after_hit_ns.is_some_and(|sent| sent < decided_ns))
+        || has_broken_connection && first.is_some_and(|it| Some(it.last_attempt_ns) > hit_ns);
     let is_about_other_state = first.is_some_and(|it| {
         let is_hit =
             |(began, ended): &(u64, u64)| hit_ns.is_some_and(|it| (*began..=*ended).contains(&it));
@@ -72,13 +67,13 @@ pub(super) fn test_outcome(
     TestOutcome { end, message, went_on, hit_line, last_line, ..<_>::default() }
 }
 
-/// The call sites during which the test has sent a request.
-pub(super) fn calling_sites(runs: &[SiteRun], calls: &[Call]) -> BTreeSet<u32> {
-    let requests = BTreeSet::from_iter(own_calls(calls).flat_map(|it| it.request_times_ns.clone()));
-    let site_with_request = |SiteRun(site, began, ended): &SiteRun| {
-        requests.range(*began..).next().is_some_and(|sent| sent <= ended).then_some(*site)
-    };
-    runs.iter().filter_map(site_with_request).collect()
+/// When the test has sent its first requests, in ascending order.
+pub(super) fn request_times(calls: &[Call]) -> Vec<u64> {
+    let mut times_ns =
+        Vec::from_iter(own_calls(calls).flat_map(|it| &it.request_times_ns).copied());
+    times_ns.sort_unstable();
+    times_ns.truncate(REQUEST_TIMES_MAX);
+    times_ns
 }
 
 pub(super) fn shown_stack(stack: &[String]) -> Vec<String> {

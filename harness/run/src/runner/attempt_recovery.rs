@@ -235,7 +235,7 @@ impl Attempt<'_> {
     async fn repeat_body(
         &self,
         command: &mut TestCommand<'_>,
-        order: BodyOrder,
+        order: BodyOrder<'_>,
         limit: Duration,
     ) -> io::Result<bool> {
         if !command.can_repeat_body() {
@@ -249,7 +249,7 @@ impl Attempt<'_> {
     async fn run_again(
         &self,
         command: &mut TestCommand<'_>,
-        order: BodyOrder,
+        order: BodyOrder<'_>,
         limit: Duration,
     ) -> io::Result<CommandEnd> {
         if self.case.awaits_test_body() {

@@ -3,10 +3,9 @@
 
 use super::test_turns::TestTurns;
 use checkers_core::service::test_command::CommandEnd;
-use harness_control::{
-    Announcement, BodyFailure, BodyOrder, CommandOrder, Connection, Reply, SiteRun,
-};
+use harness_control::{Announcement, BodyFailure, BodyOrder, CommandOrder, Connection, Reply};
 use std::cell::RefCell;
+use std::collections::BTreeSet;
 use std::io;
 use std::time::{Duration, Instant};
 use targets_core::inspection::CommandResult;
@@ -28,6 +27,7 @@ pub(super) struct TestCommand<'a> {
     /// The test, if it waits for an order.
     waiting: Option<Connection>,
     can_repeat: bool,
+    can_trace: bool,
     has_invariant: bool,
     /// Whether it went on to another body after the one that was explored.
     pub(super) has_further_bodies: bool,
@@ -37,7 +37,6 @@ pub(super) struct TestCommand<'a> {
     /// What it has said about the last run of its body.
     pub(super) failure: BodyFailure,
     pub(super) stack: Vec<String>,
-    pub(super) site_runs: Vec<SiteRun>,
 }
 
 impl<'a> TestCommand<'a> {
@@ -55,13 +54,13 @@ impl<'a> TestCommand<'a> {
             end,
             waiting,
             can_repeat,
+            can_trace: false,
             has_invariant,
             has_further_bodies,
             had_failed_teardown: false,
             has_failed_fixtures: false,
             failure: BodyFailure::default(),
             stack: Vec::new(),
-            site_runs: Vec::new(),
         }
     }
 
@@ -82,7 +81,7 @@ impl<'a> TestCommand<'a> {
     /// Returns how it ended if it never came that far.
     pub(super) async fn run_fixtures(
         &mut self,
-        order: BodyOrder,
+        order: BodyOrder<'_>,
         limit: Duration,
     ) -> io::Result<Option<CommandEnd>> {
         let end = match self.advance(order, limit).await? {
@@ -99,15 +98,18 @@ impl<'a> TestCommand<'a> {
         &mut self,
         limit: Duration,
         last_line: Option<u32>,
+        calling_sites: &BTreeSet<u32>,
     ) -> io::Result<CommandEnd> {
         let began = Instant::now();
-        (self.failure, self.stack, self.site_runs) = Default::default();
+        (self.failure, self.stack) = Default::default();
         let milliseconds = limit.saturating_sub(TIME_FOR_STACK).as_millis() as u64;
-        let order = BodyOrder::Watch { milliseconds, last_line };
+        let order = match self.can_trace {
+            true => BodyOrder::Watch { milliseconds, last_line, calling_sites },
+            false => BodyOrder::Continue,
+        };
         loop {
             match self.advance(order, limit.saturating_sub(began.elapsed())).await? {
-                Ok(Announcement::Ended { has_passed: true, site_runs, .. }) => {
-                    self.site_runs = site_runs;
+                Ok(Announcement::Ended { has_passed: true, .. }) => {
                     return Ok(CommandEnd::Succeeded);
                 }
                 Ok(Announcement::Ended { failure, .. }) => {
@@ -118,6 +120,22 @@ impl<'a> TestCommand<'a> {
                 Err(end) => return Ok(end),
             }
         }
+    }
+
+    /// Asks a test that waits after its body which of its call sites were running at these times.
+    pub(super) async fn find_sites(
+        &mut self,
+        sorted_times_ns: &[u64],
+        limit: Duration,
+    ) -> io::Result<BTreeSet<u32>> {
+        if self.can_trace
+            && self.is_waiting()
+            && let Ok(Announcement::FoundSites { sites }) =
+                self.advance(BodyOrder::FindSites(sorted_times_ns), limit).await?
+        {
+            return Ok(sites);
+        }
+        Ok(BTreeSet::new())
     }
 
     pub(super) async fn finish(&mut self, limit: Duration) -> io::Result<CommandEnd> {
@@ -157,7 +175,7 @@ impl<'a> TestCommand<'a> {
     /// Gives a waiting test this order, and returns its next announcement or the command's end.
     async fn advance(
         &mut self,
-        order: BodyOrder,
+        order: BodyOrder<'_>,
         limit: Duration,
     ) -> io::Result<Result<Announcement, CommandEnd>> {
         if let Some(end) = &self.end {
@@ -180,11 +198,19 @@ impl<'a> TestCommand<'a> {
                     self.stack = stack;
                     continue;
                 }
-                Announcement::Begins { can_repeat, has_invariant, follows_failed_teardown } => {
+                Announcement::Begins {
+                    can_repeat,
+                    can_trace,
+                    has_invariant,
+                    follows_failed_teardown,
+                } => {
                     self.had_failed_teardown |= follows_failed_teardown;
-                    (self.can_repeat, self.has_invariant) = (can_repeat, has_invariant);
+                    (self.can_repeat, self.can_trace) = (can_repeat, can_trace);
+                    self.has_invariant = has_invariant;
                 }
-                Announcement::Ended { .. } | Announcement::Checked { .. } => {}
+                Announcement::Ended { .. }
+                | Announcement::FoundSites { .. }
+                | Announcement::Checked { .. } => {}
             }
             self.waiting = Some(test);
             return Ok(Ok(announcement));

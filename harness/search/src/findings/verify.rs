@@ -9,6 +9,7 @@ use crate::execution::capacity::Purpose;
 use crate::execution::pool::Pool;
 use crate::execution::runner::{AttemptError, Runner};
 use crate::space::baseline::case_without_fault;
+use checkers_core::service::exploration::TestEnd;
 use harness_case::CaseDraft;
 use harness_config::exit::{Ending, Failure};
 use harness_config::terminal::screen::harmless_sentence;
@@ -187,12 +188,13 @@ impl Verifier<'_> {
     }
 
     /// An explored test may have been edited since its finding, so a run without a fault shows
-    /// again where it sends requests. If the test cannot run, the attempts report that.
+    /// again where it sends requests. If that run fails, the stored sites remain.
     fn with_current_call_sites(&self, mut draft: CaseDraft) -> CaseDraft {
         if draft.spec.baseline.as_ref().is_some_and(|it| it.has_body)
             && let Some(case) = case_without_fault(draft.clone())
             && let Ok(observed) = self.runner.repeat(&case, &|| self.runner.is_stopped())
             && let (Some(baseline), Some(result)) = (&mut draft.spec.baseline, &observed.attempt)
+            && result.test.end == TestEnd::Passed
         {
             baseline.calling_sites.clone_from(&result.calling_sites);
         }

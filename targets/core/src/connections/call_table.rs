@@ -12,8 +12,8 @@ use std::collections::{BTreeMap, BTreeSet};
 pub(super) const CALLS_MAX: usize = 500;
 /// Tokens are collected from so many requests of a call, and up to this number.
 const TOKENS_MAX: usize = 1000;
-/// The times of further requests of a call are not kept.
-const REQUEST_TIMES_MAX: usize = 10_000;
+/// The times of further requests are not kept. So many fit into one message to the test's process.
+pub const REQUEST_TIMES_MAX: usize = 50_000;
 
 #[derive(Debug, Default)]
 pub(super) struct CallTable {

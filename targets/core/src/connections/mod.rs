@@ -10,6 +10,7 @@ mod selection;
 #[cfg(test)]
 mod tests;
 
+pub use call_table::REQUEST_TIMES_MAX;
 pub use connection::{Decision, TcpSegment};
 pub use interceptor::Interceptor;
 pub use protocols::UNNAMED;
