@@ -50,6 +50,10 @@ _SOURCES_MAX = 100
 _SITE_RUNS_MAX = 1_000_000
 _RESUMABLE = inspect.CO_GENERATOR | inspect.CO_COROUTINE | inspect.CO_ASYNC_GENERATOR
 _IMMUTABLE_TYPES = (type(None), bool, int, float, str, bytes)
+_BRANCHES = (ast.If, ast.While, ast.For, ast.AsyncFor)
+_JUMPS = (ast.Return, ast.Break, ast.Continue)
+# The assertions of these modules depend only on their arguments.
+_ASSERTING_MODULES = {"unittest.case", "_pytest.outcomes"}
 _ASSERTIONS = (AssertionError, pytest.fail.Exception)
 
 
@@ -305,6 +309,24 @@ def _names_in(expressions: list[ast.expr], context: type[ast.expr_context]) -> s
     return {it.id for it in parts if isinstance(it, ast.Name) and isinstance(it.ctx, context)}
 
 
+def _can_steer(block: ast.stmt, failed: list[ast.stmt]) -> bool:
+    """Whether it may matter to a failed statement which parts of a block have run."""
+    return any(
+        part in failed or isinstance(part, _JUMPS) or isinstance(getattr(part, "ctx", 0), ast.Store)
+        for part in ast.walk(block)
+    )
+
+
+def _deciding_expressions(statement: ast.stmt, is_assertion_call: bool) -> list[ast.expr]:
+    """Leaves out what is raised, a message, and the function of a call such as `assertEqual`."""
+    values = _own_parts(statement)[1]
+    if is_assertion_call and isinstance(statement, ast.Expr) and isinstance(values[0], ast.Call):
+        return [*values[0].args, *(it.value for it in values[0].keywords)]
+    if isinstance(statement, ast.Assert):
+        return [statement.test]
+    return [] if isinstance(statement, ast.Raise) else values
+
+
 def _immutable_locals(frame: FrameType) -> set[str]:
     """Returns the variables that only an assignment in this frame can change."""
     private = set(frame.f_code.co_varnames) - set(frame.f_code.co_cellvars)
@@ -345,14 +367,19 @@ class _Statements:
                 found += [] if source in found else [source]
         return found[len(failed) :]
 
-    def last_input_ns(self, failed: list[ast.stmt]) -> int:
-        """Returns when these statements, or a branch that may have led to them, last got input."""
-        branches = [it for it in self.spans if hasattr(it, "orelse") or hasattr(it, "cases")]
+    def last_input_ns(
+        self, failed: list[ast.stmt], is_assertion_call: bool, caught: list[tuple[int, int]]
+    ) -> int:
+        """Returns when these statements, or a branch that may have led to them, last got input.
+
+        An exception is a branch too: `caught` has the time and the line of each earlier one.
+        """
+        blocks = [it for it in self.spans if hasattr(it, "body") or hasattr(it, "cases")]
+        blocks = [it for it in blocks if it not in failed and _can_steer(it, failed)]
+        branches = [it for it in blocks if isinstance(it, _BRANCHES) or hasattr(it, "cases")]
         inputs, variables = [], set()
         for statement in failed + branches:
-            # What a statement raises does not decide whether it fails.
-            values = [] if isinstance(statement, ast.Raise) else _own_parts(statement)[1]
-            names = _names_in(values[: 1 if isinstance(statement, ast.Assert) else None], ast.Load)
+            names = _names_in(_deciding_expressions(statement, is_assertion_call), ast.Load)
             if names <= self._immutable:
                 variables |= names
             else:
@@ -360,7 +387,9 @@ class _Statements:
         for statement in self.spans:
             targets, values = _own_parts(statement)
             inputs += [statement] if variables & _names_in(targets + values, ast.Store) else []
-        return max((ended for it in inputs for _, ended in self.spans[it]), default=0)
+        times_ns = [ended for it in inputs for _, ended in self.spans[it]]
+        lines = {line for it in blocks for line in range(it.lineno, (it.end_lineno or 0) + 1)}
+        return max([0, *times_ns, *(raised for raised, line in caught if line in lines)])
 
     def _writers(self, name: str, reader: ast.stmt) -> list[ast.stmt]:
         """Returns the statements whose change of a variable the reader may have seen."""
@@ -416,10 +445,6 @@ def _join_spans(spans: list[tuple[int, int]]) -> list[tuple[int, int]]:
     by_gap = sorted(range(1, len(spans)), key=lambda it: ends[it - 1] - starts[it])
     cuts = [0, *sorted(by_gap[: _SOURCES_MAX - 1]), len(spans)]
     return [(starts[cuts[it]], ends[cuts[it + 1] - 1]) for it in range(len(cuts) - 1)]
-
-
-def _last_before(times_ns: Iterable[int], moment_ns: int) -> int:
-    return max((it for it in list(times_ns) if it < moment_ns), default=0)
 
 
 @functools.lru_cache(maxsize=4096)
@@ -500,8 +525,8 @@ class _ExploredTest:
         # By the ids of an exception and of its first frame: when the latest statement began before
         # it was raised, and in which thread it was raised.
         self._origins: dict[tuple[int, int], tuple[int, int]] = {}
-        # When an exception has passed through the test's code.
-        self._errors_ns: list[int] = []
+        # By the id of a frame of the test's code: the time and the line of each of its exceptions.
+        self._errors: dict[int, list[tuple[int, int]]] = {}
         self._sites = _CallSites(self._now_ns)
         self._statement_began_ns = 0
         self._code: object = None
@@ -630,7 +655,7 @@ class _ExploredTest:
             arguments = (self._body_lock, order["watch"]["milliseconds"] / 1000, _thread.get_ident())
             _thread.start_new_thread(self._watch, arguments)
         self._lines_reached_ns, self._line_times, self._current_lines = {}, {}, {}
-        self._calls, self._origins, self._errors_ns = {}, {}, []
+        self._calls, self._origins, self._errors = {}, {}, {}
         self._earlier_tracer = sys.gettrace()
         self._earlier_thread_tracer = getattr(threading, "_trace_hook", None)
         threading.settrace(self._trace)
@@ -666,7 +691,7 @@ class _ExploredTest:
             times = self._line_times.setdefault(_line_key(frame, frame.f_lineno), _LineTimes())
             times.raised_ns = self._now_ns()
             if argument[0] is not StopIteration:  # It ends each `await`.
-                self._errors_ns.append(times.raised_ns)
+                self._errors.setdefault(id(frame), []).append((times.raised_ns, frame.f_lineno))
             self._trace_origins(frame, event, argument)
         elif event == "call" and frame.f_trace is None:
             # Unlike a coroutine that resumes, a new frame only shares the id of an earlier one.
@@ -721,16 +746,16 @@ class _ExploredTest:
         except (SyntaxError, ValueError, RecursionError):
             return None
 
-    def _decision_time(self, frame: FrameType, line: int) -> int:
+    def _decision_time(self, frame: FrameType, line: int, is_assertion_call: bool) -> int:
         """Returns the time after which no call could have prevented a failure at this line."""
         statements = self._statements_of(frame)
         failed = statements.at_line(line) if statements else []
         if statements is None or not failed:
             return sys.maxsize
         called_ns, _ = self._calls.get(id(frame), (0, 0))
-        # An exception that the test has caught is a branch too.
-        caught_ns = _last_before(self._errors_ns, self._line_times[_line_key(frame, line)].began_ns)
-        return max(called_ns, caught_ns, statements.last_input_ns(failed))
+        began_ns = self._line_times[_line_key(frame, line)].began_ns
+        caught = [it for it in self._errors.get(id(frame), []) if it[0] < began_ns]
+        return max(called_ns, statements.last_input_ns(failed, is_assertion_call, caught))
 
     def _source_times(self, places: list[tuple[FrameType, int]]) -> list[tuple[int, int]]:
         """Returns when the statements ran whose results have led to a failure at these places."""
@@ -802,13 +827,17 @@ class _ExploredTest:
         # The innermost statement is that of the thread or task, if it runs the test's code.
         origin = min(origin, times[-1].began_ns)
         is_deferred = origin < began and (thread != own_thread or _is_result_of_task(error))
-        decided_ns = min(times[-1].raised_ns, self._decision_time(*places[-1]))
+        callees = stack[stack.index(places[-1]) + 1 :]
+        modules = {frame.f_globals.get("__name__") for frame, _ in callees}
+        is_assertion_call = bool(modules) and modules <= _ASSERTING_MODULES
+        decided_ns = min(times[-1].raised_ns, self._decision_time(*places[-1], is_assertion_call))
+        attempts_ns = (it for it in self._sites.attempts_ns[:] if it < decided_ns)
         return {
             "is_assertion": isinstance(error, _ASSERTIONS),
             "began_ns": origin if is_deferred else began,
             "raised_ns": times[-1].raised_ns,
             "decided_ns": decided_ns,
-            "last_attempt_ns": _last_before(self._sites.attempts_ns, decided_ns),
+            "last_attempt_ns": max(attempts_ns, default=0),
             "sources_ns": self._source_times(places[-_FRAMES_MAX:]),
         }
 

@@ -201,8 +201,12 @@ fn a_further_call_does_not_count_if_the_failure_was_decided_before_it() {
     );
     for body in [
         "try: item = client.save()\n    finally: client.clean_up()\n    assert item",
-        "with client: item = client.save()\n    if item is None: raise RuntimeError('refused')",
+        "with client:\n        item = client.save()\n    if item is None: raise RuntimeError",
         "item = client.save()\n    call('GET', 'cart')\n    assert item.isalnum()",
+        "item = client.save()\n    client.clean_up()\n    if not item: pytest.fail('refused')",
+        "item = client.save()\n    client.clean_up()\n    unittest.TestCase().assertIsNotNone(item)",
+        "item = client.save()\n    with __import__('contextlib').suppress(LookupError):
+        client.find('cart')\n    assert item",
         "async def main():
         item = client.save()
         await client.close()
@@ -229,6 +233,9 @@ fn a_further_call_counts_if_it_may_have_changed_an_object_or_a_branch() {
     except LookupError:
         pass
     assert found == item",
+        "item = client.save()\n    with __import__('contextlib').suppress(LookupError):
+        client.find(item)\n        return\n    assert not item",
+        "item = client.save()\n    unittest.TestCase().assertTrue(client.load(item), item)",
         "def look():\n        nonlocal row\n        row = client.load(item)
     row = item = client.save()\n    look()\n    assert row",
     ] {
