@@ -253,7 +253,29 @@ fn a_finding_is_not_fixed_by_a_check_that_is_added_to_its_test() {
     let (test, verify) =
         (test + "\n    client.get(item)", "tribunal verify store/explorations/*/findings/*.toml");
     project.run(&format!("BUG=swallow {verify}"), &test, (2, &["an effect is missing"]));
-    project.run(verify, &test, (0, &["fixed"]));
+    project.run(verify, &test, (0, &["fixed", "Not tested: lost writes in "]));
+    let fails_once =
+        format!("{test}\n    if not os.path.exists('ran'): os.mkdir('ran'); assert False");
+    project.run(&format!("BUG=swallow {verify}"), &fails_once, (2, &["an effect is missing"]));
+    project.run(verify, &format!("{test}\n    assert False"), (2, &["without any fault"]));
+}
+
+#[test]
+fn verify_counts_the_effects_of_an_edited_test_again() {
+    let Some(project) = Project::new() else { return };
+    let test_with = |writes: u32| {
+        format!(
+            "def test(stock):\n    for _ in range({writes}):
+        stock.try_reserve(item := new_item()) or stock.reserve(item)\n    call('GET', 'cart')"
+        )
+    };
+    project.explore("swallow", LOST_WRITE, &test_with(2), (1, &["gained 1 instead of the 2"]));
+    let verify = "tribunal verify store/explorations/*/findings/*.toml";
+    let still_lost = (1, &["gained 2 instead of the 3"][..]);
+    project.run(&format!("BUG=swallow {verify}"), &test_with(3), still_lost);
+    project.run(verify, &test_with(0), (2, &["no longer has a fixed number of effects"]));
+    let text = project.run(verify, &test_with(1), (0, &["fixed"]));
+    assert!(!text.contains("Not tested"), "{text}");
 }
 
 #[test]

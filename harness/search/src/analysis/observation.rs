@@ -8,7 +8,8 @@ use checkers_core::history::notes::Phase;
 use checkers_core::history::{EventType, History, Process};
 use checkers_core::reason::Reason;
 use checkers_core::service::calls::Calls;
-use checkers_core::service::exploration::AttemptResult;
+use checkers_core::service::exploration::{AttemptResult, NewEffects};
+use checkers_core::service::listing::Guarantee;
 use checkers_core::service::{Attempt, Record, verify};
 use checkers_core::verdict::{Judgement, Verdict};
 use harness_case::TestCase;
@@ -31,6 +32,10 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use targets_core::events::Event;
 use targets_core::links::NodeId;
+
+/// Why lost writes were not tested, if [`Observation::has_presumed_error`] holds.
+pub(crate) const PRESUMED_ERROR: &str = "effects are missing, and the failure of the test is \
+    presumed to be an error that the application has returned";
 
 /// What a run has shown. Its directory is removed with it, unless it is kept.
 #[derive(Debug)]
@@ -269,6 +274,20 @@ impl Observation {
     /// The same, even if a lost schema may be the cause, which no repetition can decide.
     pub(crate) fn has_stayed_down(&self) -> bool {
         self.has_not_recovered() || !self.has_failed() && self.has_reason(Reason::SetupMayBeLost)
+    }
+
+    /// What the listing has gained in a run of an explored test.
+    pub(crate) fn new_effects(&self) -> Option<&NewEffects> {
+        self.attempt.as_ref()?.effects.as_ref()?.as_ref().ok()
+    }
+
+    /// Whether an explored test has failed without going on, and has too few effects. From the
+    /// outside, that cannot be told from the failure of a check for a lost write.
+    pub(crate) fn has_presumed_error(&self, baseline_effects: u64) -> bool {
+        let guarantees = self.case.checked_effects().map_or(&[][..], |it| &it.expect);
+        self.attempt.as_ref().is_some_and(|it| it.test.end.is_failure() && !it.test.went_on)
+            && self.new_effects().map_or(0, |it| it.count) < baseline_effects
+            && !Guarantee::AtMostOnce.is_sole_count(guarantees)
     }
 
     pub(crate) fn has_reason(&self, reason: Reason) -> bool {

@@ -1,5 +1,6 @@
 //! Findings, their files, and their verification.
 
+mod current_baseline;
 pub mod finding;
 pub(crate) mod finding_record;
 pub mod known;

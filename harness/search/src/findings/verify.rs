@@ -1,15 +1,14 @@
 //! Repeats a finding until it occurs, or has passed as often as its rate requires.
 
+use super::current_baseline::{NoBaseline, renew_baseline};
 use super::finding::Finding;
 use super::known::{KnownFinding, Listed};
 use super::rate::{CHANCE_MAX, PASSES_MIN, Rate};
-use crate::analysis::observation::Observation;
+use crate::analysis::observation::{Observation, PRESUMED_ERROR};
 use crate::analysis::symptom::{Cause, Symptom};
 use crate::execution::capacity::Purpose;
 use crate::execution::pool::Pool;
 use crate::execution::runner::{AttemptError, Runner};
-use crate::space::baseline::case_without_fault;
-use checkers_core::service::exploration::TestEnd;
 use harness_case::CaseDraft;
 use harness_config::exit::{Ending, Failure};
 use harness_config::terminal::screen::harmless_sentence;
@@ -114,6 +113,9 @@ enum RunResult {
     Occurred,
 }
 
+const UNCOUNTED_EFFECTS: &str = "without a fault, the test no longer has a fixed number of \
+    effects, so a lost one would go unnoticed; explore it again";
+
 type Attempt = (RunResult, String, Option<Observation>);
 
 pub struct Verifier<'a> {
@@ -142,8 +144,11 @@ impl Verifier<'_> {
         progress: &mut (dyn FnMut(usize, usize) + Send),
     ) -> Result<Verification, Failure> {
         let (runner, mut listed) = (self.runner, Listed::new(entry.clone()));
-        let draft = self.with_current_call_sites(draft.clone());
-        let mut counts = RunCounts::default();
+        let (mut draft, mut counts) = (draft.clone(), RunCounts::default());
+        if let Err(why) = renew_baseline(&mut draft, runner) {
+            return self.conclude_without_baseline(listed, why);
+        }
+        let mut presumed_errors = 0;
         let mut worst: Attempt = (RunResult::Passed, String::new(), None);
         let planned = self.planned_runs(entry);
         while !runner.is_stopped() {
@@ -172,6 +177,12 @@ impl Verifier<'_> {
                     listed.runs += 1;
                     listed.passes += usize::from(attempt.0 == RunResult::Passed);
                     counts.add(&attempt);
+                    if let (RunResult::Passed, _, Some(observed)) = &attempt
+                        && let Some(baseline) = &draft.spec.baseline
+                    {
+                        presumed_errors +=
+                            usize::from(observed.has_presumed_error(baseline.effects));
+                    }
                     progress(listed.runs, planned);
                     if attempt.0 > worst.0 {
                         worst = attempt;
@@ -184,21 +195,39 @@ impl Verifier<'_> {
                 break;
             }
         }
-        Ok(conclude(self, &listed, counts, worst))
+        let mut verification = conclude(self, &listed, counts, worst);
+        if verification.answer == Answer::Fixed && presumed_errors > 0 {
+            verification.why += &format!(
+                ". Not tested: lost writes in {presumed_errors} of them, where {PRESUMED_ERROR}"
+            );
+        }
+        Ok(verification)
     }
 
-    /// An explored test may have been edited since its finding, so a run without a fault shows
-    /// again where it sends requests. If that run fails, the stored sites remain.
-    fn with_current_call_sites(&self, mut draft: CaseDraft) -> CaseDraft {
-        if draft.spec.baseline.as_ref().is_some_and(|it| it.has_body)
-            && let Some(case) = case_without_fault(draft.clone())
-            && let Ok(observed) = self.runner.repeat(&case, &|| self.runner.is_stopped())
-            && let (Some(baseline), Some(result)) = (&mut draft.spec.baseline, &observed.attempt)
-            && result.test.end == TestEnd::Passed
-        {
-            baseline.calling_sites.clone_from(&result.calling_sites);
-        }
-        draft
+    /// The run that shows why an explored test has no baseline is then the only one that counts.
+    fn conclude_without_baseline(
+        &self,
+        mut listed: Listed,
+        why: NoBaseline,
+    ) -> Result<Verification, Failure> {
+        let mut counts = RunCounts::default();
+        let attempt = match why {
+            NoBaseline::Failed(observed) => {
+                let (result, why) = self.classify(&listed.entry, &observed);
+                (result.max(RunResult::Inconclusive), harmless_sentence(&why), Some(*observed))
+            }
+            NoBaseline::UncountedEffects => {
+                (RunResult::Inconclusive, UNCOUNTED_EFFECTS.to_owned(), None)
+            }
+            NoBaseline::NotCompleted(AttemptError::Interrupted) => {
+                let no_run = (RunResult::Passed, String::new(), None);
+                return Ok(conclude(self, &listed, counts, no_run));
+            }
+            NoBaseline::NotCompleted(error) => return Err(Failure::SetUp(error.to_string())),
+        };
+        listed.runs = 1;
+        counts.add(&attempt);
+        Ok(conclude(self, &listed, counts, attempt))
     }
 
     /// Nothing if the run was stopped.

@@ -1,6 +1,5 @@
 //! What an attempt without a finding still leaves in doubt. Pure.
 
-use super::varying_effects::effects_of;
 use super::{Exploration, State, TRIES_MAX, has_same_order, summary};
 use crate::analysis::observation::Observation;
 use checkers_core::service::exploration::{AttemptResult, NewEffects, SameFixtures, TestEnd};
@@ -12,7 +11,7 @@ impl Exploration {
     pub(super) fn note_doubts(&mut self, position: usize, observed: &Observation) {
         let result = observed.attempt.clone().unwrap_or_default();
         let AttemptResult { body, test, was_hit, is_hang_forbidden, .. } = &result;
-        let effects = effects_of(observed).cloned().unwrap_or_default();
+        let effects = observed.new_effects().cloned().unwrap_or_default();
         let attempt = &mut self.attempts[position];
         (attempt.was_aborted, attempt.outcome) = (result.was_aborted, test.clone());
         attempt.outcome.stack.clear();
@@ -41,12 +40,7 @@ impl Exploration {
         let is_passed = attempt.state == State::Passed;
         let expected = observed.case.checked_effects().map_or(&[][..], |it| &it.expect);
         let NewEffects { count, order, .. } = &effects;
-        // From the outside, no failure can be told from that of a check for the lost write.
-        let is_error_presumed = test.end.is_failure()
-            && !test.went_on
-            && *count < self.baseline.effects
-            && !Guarantee::AtMostOnce.is_sole_count(expected);
-        if is_passed && is_error_presumed {
+        if is_passed && observed.has_presumed_error(self.baseline.effects) {
             self.steps_with_presumed_error.insert(attempt.step.clone());
         }
         let has_more_effects = is_passed

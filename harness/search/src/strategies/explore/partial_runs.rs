@@ -2,7 +2,6 @@
 //! *partial run* counts the effects that are due: it has no fault, and ends after the same line.
 //! Pure.
 
-use super::varying_effects::effects_of;
 use super::{Exploration, State, TRIES_MAX, summary};
 use crate::analysis::observation::Observation;
 use checkers_core::service::exploration::TestEnd;
@@ -27,7 +26,7 @@ impl Exploration {
 
     pub(super) fn end_partial_run(&mut self, line: u32, observed: &Observation) {
         let has_passed = observed.attempt.as_ref().is_some_and(|it| it.test.end == TestEnd::Passed);
-        let count = effects_of(observed).filter(|it| has_passed && it.doubt.is_none());
+        let count = observed.new_effects().filter(|it| has_passed && it.doubt.is_none());
         let count = count.map(|it| it.count);
         self.partial_runs.insert(line, PartialRun::Ended(count));
     }

@@ -3,6 +3,7 @@
 use super::steps::{self, Caller, Step};
 use super::{Attempt, Exploration, Explorer, State, summary, varying_names};
 use crate::analysis::observation::Observation;
+use crate::space::baseline::common_baseline;
 use crate::space::calls;
 use checkers_core::reason::Reason;
 use checkers_core::service::calls::{Calls, NEVER_CONTACTED};
@@ -256,17 +257,12 @@ impl Exploration {
         (self.mode, self.command_ms) = (Some(mode), first.command_ms.max(second.command_ms));
         let [one, other] =
             baselines.map(|it| it.effects.iter().flatten().next().map(|it| it.count));
-        let has_same_writes = first.accepted_writes == second.accepted_writes;
         self.baseline = Baseline {
             has_body: first.body.has_begun,
             repeats_body: both(|it| it.body.has_repeated),
-            effects: one.filter(|_| one == other).unwrap_or(0),
-            accepted_writes: if has_same_writes { first.accepted_writes } else { 0 },
             fixture_messages: repeated.first().map_or(0, |it| it.body.fixture_messages),
             keeps_all_fixtures,
-            // A call of another thread may fall into any site by chance.
-            calling_sites: &first.calling_sites & &second.calling_sites,
-            ..Baseline::default()
+            ..common_baseline(baselines)
         };
         let orders =
             baselines.map(|it| it.effects.iter().flatten().flat_map(|it| it.order.clone()));

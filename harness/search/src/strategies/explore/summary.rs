@@ -1,6 +1,7 @@
 //! What an exploration has tried, what it has left untried, and whether it can pass. Pure.
 
 use super::{Attempt, Exploration, State};
+use crate::analysis::observation::PRESUMED_ERROR;
 use crate::plural::count;
 use checkers_core::service::exploration::HOLD;
 use checkers_core::sorting::SharedSort;
@@ -115,8 +116,7 @@ impl Exploration {
         });
         let of_losses = self.steps_with_presumed_error.first().map(|first| {
             format!(
-                "lost writes after {}, such as `{first}`: effects are missing, and the failure of \
-                 the test is presumed to be an error that the application has returned",
+                "lost writes after {}, such as `{first}`: {PRESUMED_ERROR}",
                 count(self.steps_with_presumed_error.len() as u64, "step")
             )
         });

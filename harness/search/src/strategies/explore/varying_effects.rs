@@ -4,7 +4,6 @@
 use super::summary;
 use crate::analysis::observation::Observation;
 use crate::space::baseline::case_without_fault;
-use checkers_core::service::exploration::NewEffects;
 use harness_case::{CaseDraft, TestCase};
 use harness_run::executor::outcome::CaseOutcome;
 
@@ -20,7 +19,7 @@ impl LossControl {
 
     /// Nothing unless the attempt has lost an effect, and duplicated none.
     pub(crate) fn of(failed: &Observation) -> Option<Self> {
-        let effects = effects_of(failed).filter(|it| it.is_short() && it.duplicate.is_none())?;
+        let effects = failed.new_effects().filter(|it| it.is_short() && it.duplicate.is_none())?;
         let case = case_without_fault(CaseDraft {
             system: failed.case.system,
             spec: failed.case.spec.clone(),
@@ -30,15 +29,11 @@ impl LossControl {
 
     /// Whether a run of its case has too few effects as well.
     pub(crate) fn lacks_effects(&self, run: &Observation) -> bool {
-        effects_of(run).is_some_and(|it| it.count < self.expected_effects)
+        run.new_effects().is_some_and(|it| it.count < self.expected_effects)
     }
 
     /// Makes the attempt unknown, after which the exploration no longer counts the effects.
     pub(crate) fn withdraw_loss(failed: &mut Observation) {
         failed.tried.outcome = CaseOutcome::Unknown(summary::VARYING_EFFECTS.to_owned());
     }
-}
-
-pub(super) fn effects_of(run: &Observation) -> Option<&NewEffects> {
-    run.attempt.as_ref()?.effects.as_ref()?.as_ref().ok()
 }
