@@ -1,4 +1,4 @@
-//! An explored test may have been edited since its finding, so `verify` measures its baseline again.
+//! Measures the baseline of an explored test again for `verify`, since it may have been edited.
 
 use crate::analysis::observation::Observation;
 use crate::execution::runner::{AttemptError, Runner};
