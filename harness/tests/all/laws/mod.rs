@@ -228,6 +228,20 @@ fn a_correct_majority_passes_its_audit() {
     }
 }
 
+fn count_probes(judgements: &[Judgement]) -> usize {
+    let mut figures = judgements.iter().flat_map(|it| &it.figures);
+    figures.find(|(name, _)| name == "probes").map_or(0, |(_, count)| count.parse().unwrap())
+}
+
+/// Without the operations that it needs, the check of a model is undecided as well.
+fn only_lacks_operations(judgements: &[Judgement]) -> bool {
+    judgements.iter().any(|it| it.has_reason(Reason::TooFewOperations))
+        && judgements.iter().all(|it| {
+            it.verdict == Verdict::Valid
+                || matches!(it.reasons()[..], [Reason::TooFewOperations | Reason::Undecided])
+        })
+}
+
 #[test]
 fn a_sabotaged_system_is_never_valid() {
     let mut breaches = Vec::new();
@@ -254,12 +268,10 @@ fn a_sabotaged_system_is_never_valid() {
             };
             for case in sabotaged_cases(sabotage, seed, &flags) {
                 let judged = judge_in_memory(&case, &history_of(&case));
-                let has_struck = sabotage::take_has_struck();
+                let has_struck = sabotage::take_has_struck(count_probes(&judged.judgements));
                 // So short a case may lack a function by chance, which is no detection.
-                let is_valid = judged.judgements.iter().all(|it| {
-                    it.verdict == Verdict::Valid
-                        || is_shortest && it.reasons() == [Reason::TooFewOperations]
-                });
+                let is_valid = judged.verdict == Verdict::Valid
+                    || is_shortest && only_lacks_operations(&judged.judgements);
                 let is_right = match sabotage {
                     // The control shows that the other cases fail because of their sabotage.
                     Sabotage::None => is_valid,
@@ -280,8 +292,9 @@ fn a_sabotaged_system_is_never_valid() {
 
 #[test]
 fn a_check_without_evidence_does_not_say_that_it_tested_something() {
+    // A client may hold a lock for seconds, so a shorter run can lack a release.
     for case in
-        seeds().flat_map(|seed| sabotaged_cases(Sabotage::None, seed, "--time 5s --faults none"))
+        seeds().flat_map(|seed| sabotaged_cases(Sabotage::None, seed, "--time 20s --faults none"))
     {
         let history = history_of(&case);
         let judged = judge_in_memory(&case, &history);

@@ -57,12 +57,13 @@ pub(super) enum Sabotage {
 }
 
 thread_local! {
-    static HAS_STRUCK: Cell<bool> = const { Cell::new(false) };
+    static REQUESTS_SINCE_STRIKE: Cell<Option<usize>> = const { Cell::new(None) };
 }
 
-/// Whether the last run gave its sabotage something to break. A very short one may have no update.
-pub(super) fn take_has_struck() -> bool {
-    HAS_STRUCK.take()
+/// Whether the last run gave its sabotage something to break. A very short one may have no update
+/// before the `probes` at its end, which follow the final reads and are not part of the history.
+pub(super) fn take_has_struck(probes: usize) -> bool {
+    REQUESTS_SINCE_STRIKE.take().is_some_and(|requests| requests >= probes)
 }
 
 impl Sabotage {
@@ -204,15 +205,18 @@ struct State {
     subscriptions: BTreeMap<u32, Op>,
 }
 
+/// Each key has its own sequence, so a put that follows a forgotten one reuses a revision. With a
+/// shared sequence it might not, and the history could then be that of a correct store.
 fn answer_with_revisions(changes: &mut Vec<Op>, op: &Op) -> Option<Outcome> {
-    let of_key = (1_i64..).zip(&*changes).filter(|(_, put)| put.key == op.key);
+    let of_key = (1_i64..).zip(changes.iter().filter(|put| put.key == op.key));
     let events = of_key.map(|(revision, put)| (revision, put.value.to_json()));
     Some(Outcome::Ok(Datum::from_json(match (op.f, &op.value) {
         ("get", _) => json!(events.last().unwrap_or_default()),
         ("watch", Datum::Int(from)) => json!(Vec::from_iter(events.filter(|it| it.0 >= *from))),
         ("put", _) => {
+            let revision = events.count() + 1;
             changes.push(op.clone());
-            json!(changes.len())
+            json!(revision)
         }
         _ => return None,
     })))
@@ -327,10 +331,9 @@ impl World {
             }
             Sabotage::Forgets => (usize::from(!is_affected), is_affected),
             Sabotage::Repeats => (1 + usize::from(is_affected), is_affected),
-            // A read shows what was written under a lock, and not who holds it. A later write may
-            // be a probe, which follows the final reads.
+            // A read shows what was written under a lock, and not who holds it.
             Sabotage::Freezes if self.of.workload.interface == Interface::Lock => {
-                (0, op.f == "write" && self.state.victim.is_none())
+                (0, op.f == "write")
             }
             Sabotage::Freezes => (0, self.is_update(op)),
             Sabotage::StopsDelivering => {
@@ -346,7 +349,7 @@ impl World {
             Sabotage::BecomesReadOnly => (0, self.has_every_node_served_an_update()),
             _ => (0, true),
         };
-        HAS_STRUCK.set(HAS_STRUCK.get() || strikes);
+        REQUESTS_SINCE_STRIKE.set(REQUESTS_SINCE_STRIKE.get().or(strikes.then_some(0)));
         (0..copies).for_each(|_| drop(self.ask_shadow(client, node, op)));
         if op.f == "watch" && self.state.victim.is_none() {
             let next =
@@ -366,6 +369,7 @@ impl Simulation for World {
     }
 
     fn invoke(&mut self, client: u32, node: NodeId, op: &Op) {
+        REQUESTS_SINCE_STRIKE.set(REQUESTS_SINCE_STRIKE.get().map(|requests| requests + 1));
         let outcome = self.intercept(client, node, op).or_else(|| {
             self.state.running.insert(client, (node, op.clone()));
             answer_with_revisions(&mut self.state.changes[0], op)
