@@ -1,12 +1,12 @@
 //! A mutation test of the harness: `tests/mutants/server.py` with each of its defects must not
 //! pass, and without one it must. Faults, checks and seeds are the defaults. Runs are shorter and
-//! slower than by default, unless `TRIBUNAL_FULL_MUTANTS` is set.
+//! slower than by default, unless `TRIBUNAL_FULL_MUTANTS` names a release build to make them.
 
 #![allow(clippy::unwrap_used, reason = "helpers of tests may panic as tests do")]
 
 use crate::support::machine::require_python_servers;
-use crate::your_system::tribunal;
 use serde_json::{Value, json};
+use std::ffi::OsString;
 use std::fmt::Write as _;
 use std::path::Path;
 use std::process::Command;
@@ -19,6 +19,10 @@ static PYTHON: LazyLock<String> = LazyLock::new(|| {
     let output = Command::new("python3").args(["-c", "import sys; print(sys.executable)"]).output();
     String::from_utf8(output.unwrap().stdout).unwrap().trim().to_owned()
 });
+
+/// Full runs test the build that users install, so the tests themselves need no release build.
+static RELEASE_PROGRAM: LazyLock<Option<OsString>> =
+    LazyLock::new(|| std::env::var_os("TRIBUNAL_FULL_MUTANTS"));
 
 /// Declares a test for each entry of `defect { client_interface("model") => "checker" }`. The model
 /// is optional. The checker must object to the run; without one, the run must pass.
@@ -135,7 +139,7 @@ fn test_mutant(defect: &str, test: &str, model: &str, checker: &str) {
     let (client, interface) = test.split_once('_').unwrap();
     let model = if model.is_empty() { "-" } else { model };
     let mut flags = Vec::new();
-    if std::env::var_os("TRIBUNAL_FULL_MUTANTS").is_none() {
+    if RELEASE_PROGRAM.is_none() {
         flags.push("--time=8s");
         // Lost transfers show only where they outweigh the indeterminate ones, which takes the
         // default rate.
@@ -153,7 +157,10 @@ fn expect_objection(mutant: [&str; 4], flags: &[&str], checker: &str) {
     }
     let directory = tempfile::tempdir().unwrap();
     describe(directory.path(), mutant);
-    let output = tribunal(directory.path(), &[&["run", "--json"], flags].concat());
+    let program = RELEASE_PROGRAM.clone().unwrap_or_else(|| env!("CARGO_BIN_EXE_tribunal").into());
+    let mut command = Command::new(program);
+    command.args(["run", "--json"]).args(flags).current_dir(&directory);
+    let output = command.env_remove("TRIBUNAL_STORE").output().unwrap();
     let result: Value = serde_json::from_slice(&output.stdout).unwrap_or_default();
     let judgements = result["judgements"].as_array().into_iter().flatten();
     let objections = Vec::from_iter(judgements.filter(|one| one["verdict"] != "valid"));
