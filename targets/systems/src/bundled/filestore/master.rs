@@ -41,7 +41,13 @@ struct Repair {
 impl Master {
     pub(super) fn take(&mut self, record: &Record) {
         match record {
-            Record::Name(name, id) => _ = self.names.insert(*name, *id),
+            Record::Name(name, id) => {
+                self.names.insert(*name, *id);
+                // A crash can tear the records of a rename, so this one alone completes it.
+                if let (FileName::Whole(_), Some(chunk)) = (name, self.chunks.get_mut(id)) {
+                    chunk.version = 1;
+                }
+            }
             Record::NoName(name) => _ = self.names.remove(name),
             Record::Chunk(id, chunk) => {
                 self.latest = self.latest.max(*id);
@@ -139,7 +145,7 @@ impl FileStore {
             self.send(step, from, Message::Renamed { call, done: !is_new });
             return;
         }
-        self.write(step, Record::Chunk(id, Chunk { version: 1, copies }));
+        self.write(step, Record::Chunk(id, Chunk { version: 0, copies }));
         if old.is_some() && self.has(Bug::DeletesBeforeRename) {
             self.write(step, Record::NoName(to));
             self.master.unnamed.push((to, id));

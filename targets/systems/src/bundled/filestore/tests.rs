@@ -6,7 +6,7 @@ use targets_core::interfaces::kv::KvRequest;
 use targets_core::interfaces::set::SetRequest;
 use targets_core::interfaces::{Reply, Request};
 use targets_core::links::NodeId;
-use targets_core::protocol::{Input, Protocol};
+use targets_core::protocol::{Effect, Input, Protocol};
 
 /// One of three nodes. A chunk is on two of them.
 fn node(me: u8, bug: Option<Bug>, records: Vec<Record>) -> FileStore {
@@ -123,6 +123,25 @@ fn a_name_changes_at_once_and_a_chunk_gets_it_once() {
     assert_eq!(look(None, false), Some(Some(2)));
     assert_eq!(look(None, true), Some(Some(3)), "the second rename of chunk 2 comes late");
     assert_eq!(look(Some(Bug::DeletesBeforeRename), false), Some(None));
+}
+
+#[test]
+fn a_repeated_rename_takes_effect_wherever_a_crash_tore_its_records() {
+    let name = FileName::Whole(4);
+    let new = Record::Chunk(2, Chunk { version: 0, copies: Vec::new() });
+    let before = vec![Record::Chunk(1, chunk(1)), Record::Name(name, 1), new];
+    let copies = chunk(1).copies;
+    let rename = Message::Rename { call: 8, to: name, id: 2, copies, expected: Some(1) };
+    let effects = hear(&mut node(0, None, before.clone()), 1, rename.clone());
+    let Some(Effect::Persist { records, .. }) = effects.first() else { panic!("{effects:?}") };
+    for kept in 0..=records.len() {
+        let mut master = node(0, None, [&before[..], &records[..kept]].concat());
+        let answers = sent(&hear(&mut master, 1, rename.clone()));
+        assert!(answers.contains(&(1, Message::Renamed { call: 8, done: true })), "{kept}");
+        let locate = Message::Locate { call: 9, file: name, make: false };
+        let located = Message::Located { call: 9, file: Some((2, chunk(1))) };
+        assert_eq!(sent(&hear(&mut master, 1, locate)), [(1, located)], "{kept}");
+    }
 }
 
 #[test]
