@@ -102,15 +102,20 @@ impl FileStore {
             step.reply(client, Reply::Refused("too many requests are under way".into()));
             return;
         }
-        self.last_call = self.last_call.wrapping_add(1);
+        let number = self.next_call();
         let stage = match wish {
             Wish::Write(..) => Stage::Creating(None),
             Wish::Append(..) | Wish::Read(_) | Wish::Swap(..) => Stage::Locating,
         };
         let (since_ns, asked_ns) = (step.now_ns, step.now_ns);
         let call = Call { client, wish, stage, since_ns, asked_ns, may_be_done: false };
-        self.calls.insert(self.last_call, call);
-        self.ask(step, self.last_call);
+        self.calls.insert(number, call);
+        self.ask(step, number);
+    }
+
+    fn next_call(&mut self) -> u64 {
+        self.last_call = self.last_call.wrapping_add(1);
+        self.last_call
     }
 
     fn enter(&mut self, step: &mut Surroundings<'_>, number: u64, stage: Stage) {
@@ -254,9 +259,13 @@ impl FileStore {
         }
         if !rest.is_empty() {
             self.enter(step, number, Stage::Reading(id, rest, version));
-        } else if let Some(call) = self.calls.get_mut(&number) {
+        } else if let Some(mut call) = self.calls.remove(&number) {
             // The next tick asks where the file is now. At once, this step might never end.
             (call.stage, call.asked_ns) = (Stage::Locating, step.now_ns);
+            // A late answer does not name its chunk. A compare-and-set must not take it for the
+            // content of the next one, so it continues under a new number.
+            let number = if let Wish::Swap(..) = call.wish { self.next_call() } else { number };
+            self.calls.insert(number, call);
         }
     }
 

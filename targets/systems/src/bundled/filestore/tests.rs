@@ -159,6 +159,33 @@ fn a_compare_and_set_is_refused_if_the_name_leads_elsewhere_meanwhile() {
 }
 
 #[test]
+fn a_compare_and_set_ignores_a_late_answer_about_a_replaced_chunk() {
+    let mut gateway = node(2, None, Vec::new());
+    let locating_call = |messages: Vec<(u8, Message)>| {
+        let call = messages.into_iter().find_map(|(_, message)| match message {
+            Message::Locate { call, .. } => Some(call),
+            _ => None,
+        });
+        call.unwrap()
+    };
+    let located = |call, id| Message::Located {
+        call,
+        file: Some((id, Chunk { version: 1, copies: vec![NodeId(1)] })),
+    };
+    let request = Request::Kv(KvRequest::Cas { key: 4, from: 5, to: 6 });
+    let first = locating_call(sent(&ask(&mut gateway, 3, request)));
+    hear(&mut gateway, 0, located(first, 1));
+    // The only copy is silent, so the gateway locates the file again.
+    step(&mut gateway, 200, Input::Timer(Timer::Tick));
+    let second = locating_call(sent(&step(&mut gateway, 300, Input::Timer(Timer::Tick))));
+    hear(&mut gateway, 0, located(second, 2));
+    let got = |call, value| Message::Got { call, records: Some(vec![value]) };
+    assert_eq!(sent(&hear(&mut gateway, 1, got(first, 5))), []);
+    let answer = replies(&hear(&mut gateway, 1, got(second, 7)));
+    assert_eq!(answer, [(3, Reply::Refused("mismatch".into()))]);
+}
+
+#[test]
 fn a_gateway_finds_the_file_and_answers_its_client() {
     let mut gateway = node(1, None, vec![Record::Copy(1, 1, vec![5])]);
     let request = Request::Kv(KvRequest::Read { key: 4 });
