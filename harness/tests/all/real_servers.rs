@@ -82,6 +82,11 @@ pub(crate) fn require_postgres() -> bool {
     require_command(Prerequisite::Postgres, &["sh", "-c", find]) && require_namespaces()
 }
 
+pub(crate) fn require_mariadb() -> bool {
+    let find = "PATH=$PATH:/usr/sbin mariadbd --version";
+    require_command(Prerequisite::Mariadb, &["sh", "-c", find]) && require_namespaces()
+}
+
 fn require_pgbouncer() -> bool {
     let find = "PATH=$PATH:/usr/sbin pgbouncer --version";
     require_postgres() && require_command(Prerequisite::Pgbouncer, &["sh", "-c", find])
@@ -375,8 +380,7 @@ fn stale_reads_of_zookeeper_are_caught() {
 
 #[test]
 fn the_mysql_client_finds_what_each_isolation_level_of_mariadb_allows() {
-    let find = "PATH=$PATH:/usr/sbin mariadbd --version";
-    if !require_command(Prerequisite::Mariadb, &["sh", "-c", find]) || !require_namespaces() {
+    if !require_mariadb() {
         return;
     }
     let mariadb = Descriptions::of("mariadb");

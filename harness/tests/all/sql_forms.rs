@@ -1,6 +1,7 @@
-//! `--set sql=` against PostgreSQL, where a trigger plants a bug that only one form reaches.
+//! `--set sql=` against PostgreSQL, where a trigger plants a bug that only one form reaches, and
+//! against MariaDB, which lacks `MERGE`.
 
-use crate::real_servers::{Descriptions, require_postgres};
+use crate::real_servers::{Descriptions, require_mariadb, require_postgres};
 use crate::support::UNTIL_VIOLATION;
 
 const FILE: &str = "serializable.toml";
@@ -67,4 +68,18 @@ fn a_correct_server_passes_with_every_form() {
         postgres.expect(0, FILE, &format!("{LOAD} --time 3s --set sql=all --workload {workload}"));
     }
     assert!(postgres.expect(64, FILE, "--set sql=tabels").contains("tables"));
+}
+
+/// Each probe has a new client, whose first write in this workload is a `MERGE`.
+#[test]
+fn a_server_that_lacks_a_form_passes_the_probes_of_recovery() {
+    if !require_mariadb() {
+        return;
+    }
+    let mariadb = Descriptions::of("mariadb");
+    mariadb.write("pause.txt", "wait 2s\npause n1 for 100ms\nwait 100ms\nheal\nwait 1s\nend\n");
+    let flags = "--workload long-fork --set sql=merge --scenario pause.txt --rate 100 \
+        --settle 100ms --op-timeout 5s";
+    let output = mariadb.expect(0, FILE, flags);
+    assert!(output.contains("does not support the SQL form merge"), "{output}");
 }

@@ -13,6 +13,7 @@ use harness_case::TestCase;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 use targets::external::is_missing_key;
+use targets_clients::drivers::SqlForms;
 use targets_core::links::NodeId;
 use workloads::repetition::Repeater;
 
@@ -45,6 +46,9 @@ const SPAN_NS_MAX: u64 = 2_000_000_000;
 /// a share of the deadline.
 const LONG_SPANS_PER_DEADLINE: u64 = 3;
 
+/// A client meets each unsupported SQL form once. This bounds an imitation of that error.
+const UNSUPPORTED_FORMS_MAX: u32 = 8;
+
 /// One capability, and the operations that test it in turn. Without any, the workload resumes.
 struct Subject {
     availability: Availability,
@@ -76,6 +80,8 @@ pub(super) struct FunctionProbes {
     /// Whether the preparation of a compare-and-set has written a value, and then read another.
     has_read_other_value: bool,
     has_preparation_failed: bool,
+    /// The attempts in a row that ended with an SQL form that the server lacks.
+    unsupported_forms: u32,
     missed_since_ns: Option<u64>,
     patience_ns: u64,
     op_timeout_ns: u64,
@@ -170,6 +176,7 @@ impl FunctionProbes {
             window: None,
             has_read_other_value: false,
             has_preparation_failed: false,
+            unsupported_forms: 0,
             missed_since_ns: None,
             unconfirmed: Vec::new(),
             uncompared,
@@ -188,7 +195,8 @@ impl FunctionProbes {
         scheduler: &mut Scheduler,
     ) -> Progress {
         let is_exhausted = finished.as_ref().is_some_and(|sweep| sweep.outcomes.is_empty());
-        let has_failed = finished.is_some_and(|sweep| {
+        let is_repeated = finished.as_ref().is_some_and(|it| self.discard_unsupported_form(it));
+        let has_failed = finished.filter(|_| !is_repeated).is_some_and(|sweep| {
             let latency_ns = now_ns.saturating_sub(sweep.start_ns);
             let mut has_connected = false;
             // A login that is slow on a busy machine is not a node that drops connections.
@@ -260,10 +268,27 @@ impl FunctionProbes {
                 nodes: vec![self.nodes[self.node].0],
                 ..Sweep::default()
             });
-            let reconnects = subject.reconnects && begins_attempt;
+            let reconnects = subject.reconnects && begins_attempt && !is_repeated;
             return Ok(Some(if reconnects { ProbeStep::Reconnect } else { ProbeStep::Operate }));
         }
         Ok(None)
+    }
+
+    /// Discards an attempt that used an SQL form that the server lacks, and returns whether it did.
+    /// The same clients have to repeat it: new ones would not know, and choose that form again.
+    fn discard_unsupported_form(&mut self, sweep: &Sweep) -> bool {
+        let is_unsupported = matches!(
+            sweep.outcomes.first(),
+            Some(Outcome::Fail(error)) if error.starts_with(SqlForms::UNSUPPORTED)
+        );
+        if !is_unsupported || self.unsupported_forms == UNSUPPORTED_FORMS_MAX {
+            self.unsupported_forms = 0;
+            return false;
+        }
+        self.unsupported_forms += 1;
+        self.attempt.clear();
+        (self.has_read_other_value, self.has_preparation_failed) = (false, false);
+        true
     }
 
     fn observe_preparation(&mut self, sweep: &Sweep) {
