@@ -14,7 +14,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        part: [no-default-features, api, arm64-build, archive, gitlab, kubernetes, fuzz, properties,
+        part: [no-default-features, arm64-build, archive, gitlab, kubernetes, fuzz, properties,
                laws, mutants, determinism, ext4, engines, go, vms, arm64, suites, matrix, tests]
     runs-on: ubuntu-24.04
     timeout-minutes: 300
