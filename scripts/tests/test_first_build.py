@@ -88,6 +88,20 @@ class FirstBuild(unittest.TestCase):
         self.assert_compiles("run")
         self.assert_compiles("test")
 
+    def test_the_default_test_is_simulated_only_if_the_machine_refuses_it(self):
+        self.stub("cargo", "")
+        program = self.home / ".cargo/bin/tribunal"
+        program.parent.mkdir(parents=True)
+        program.write_text(
+            '#!/bin/sh\necho "tribunal $*" >&2; : >"$HOME/compiled"\n'
+            'case $* in *sim) exit 0 ;; *) exit "$CODE" ;; esac\n'
+        )
+        program.chmod(0o755)
+        simulated = "tribunal run raft --faults partition,clock --on sim"
+        for code, is_simulated in [("0", False), ("1", False), ("3", True), ("10", True)]:
+            self.assertEqual(simulated in self.start("run", CODE=code)[0], is_simulated, code)
+        self.assertNotIn("sim", self.start("run", "run", "paxos", CODE="10")[0])
+
     def test_missing_rust(self):
         (self.bin / "rustc").unlink()
         self.assert_refused("rustc does not run; install Rust 1.100 or later")
