@@ -164,6 +164,12 @@ fn choose_transport(
     let is_direct = known.known.jump.is_none() && known.known.command.is_none();
     let ssh = || Box::new(CommandTransport::ssh(name, &settings.ssh_options));
     if known.needs_ssh {
+        // The error of `ssh` would not say why it never learns the key.
+        if known.known.discards_host_keys
+            && let Err(why) = run(name, &*ssh(), "true", &[])
+        {
+            return Err(format!("{why}; {}", known.known.how_to_learn_key(name)));
+        }
         return Ok((ssh(), is_direct));
     }
     match SessionTransport::log_in(name, &known.known) {

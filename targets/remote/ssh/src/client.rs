@@ -17,6 +17,8 @@ pub struct Known {
     pub keys: Vec<PathBuf>,
     /// The files of known host keys.
     pub known_hosts: Vec<PathBuf>,
+    /// Whether `ssh` forgets the keys that it accepts, as in the configuration of Vagrant.
+    pub discards_host_keys: bool,
     /// The name under which its key is known, if that is another one.
     pub key_alias: Option<String>,
     /// The hosts on the way, with commas.
@@ -33,7 +35,8 @@ pub(super) struct Configuration {
 }
 
 /// Lines of `ssh -G` that choose a way, a key or a check which libssh2 would ignore.
-const NEEDS_SSH: [&str; 9] = [
+const NEEDS_SSH: [&str; 10] = [
+    "addressfamily inet6",
     "bindaddress ",
     "bindinterface ",
     "certificatefile ",
@@ -88,6 +91,8 @@ impl Known {
                 "user" => value.clone_into(&mut known.user),
                 "identityfile" => known.keys.push(path(value)),
                 "userknownhostsfile" | "globalknownhostsfile" => {
+                    known.discards_host_keys |=
+                        name == "userknownhostsfile" && ["/dev/null", "none"].contains(&value);
                     known.known_hosts.extend(value.split_whitespace().map(path));
                 }
                 "hostkeyalias" => known.key_alias = given(value),
@@ -106,6 +111,17 @@ impl Known {
             (None, 22) => self.host.clone(),
             (None, port) => format!("[{}]:{port}", self.host),
         }
+    }
+
+    /// What the user has to do so that the host's key is known.
+    pub fn how_to_learn_key(&self, name: &str) -> String {
+        if self.discards_host_keys {
+            return format!(
+                "its SSH configuration discards host keys with `UserKnownHostsFile /dev/null`; \
+                 remove that line or name a file there, then run `ssh {name}` once"
+            );
+        }
+        format!("run `ssh {name}` once, and verify the fingerprint")
     }
 
     /// The types of the keys that are known of it, as a server is asked for them. A key of another
@@ -156,6 +172,13 @@ mod tests {
         assert_eq!(paths, ["/home/ann/.ssh/id_ed25519", "/keys/a b"]);
         assert_eq!(known.known_hosts.len(), 2);
         assert_eq!(known.key_name(), "[10.0.0.1]:2222");
+    }
+
+    #[test]
+    fn a_login_is_not_the_remedy_if_it_forgets_the_key() {
+        let remedy = |text: &str| Known::read(text, "/home/ann").how_to_learn_key("db1");
+        assert!(remedy("userknownhostsfile /dev/null\n").contains("UserKnownHostsFile /dev/null"));
+        assert!(remedy("globalknownhostsfile /dev/null\n").starts_with("run `ssh db1` once"));
     }
 
     #[test]

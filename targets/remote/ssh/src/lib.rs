@@ -243,7 +243,13 @@ impl Host {
         let address = match (wanted.address, seen) {
             (Some(address), _) => address,
             (None, Some(std::net::IpAddr::V4(address))) => address,
-            (None, _) => return Err("its address is unknown; set it in an inventory".to_owned()),
+            (None, Some(address)) => {
+                return Err(format!(
+                    "the login reached it at {address}, but nodes need IPv4: set `address` in an \
+                     inventory to its IPv4 address"
+                ));
+            }
+            (None, None) => return Err("its address is unknown; set it in an inventory".to_owned()),
         };
         Ok(Self {
             name: wanted.name.clone(),

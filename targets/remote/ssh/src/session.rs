@@ -9,7 +9,7 @@ use base64::Engine as _;
 use socket2::{SockRef, TcpKeepalive};
 use ssh2::{CheckResult, ExtendedData, KnownHostFileKind, MethodType, Session};
 use std::io::{self, Read};
-use std::net::{TcpStream, ToSocketAddrs};
+use std::net::{SocketAddr, TcpStream, ToSocketAddrs};
 use std::os::fd::OwnedFd;
 use std::os::unix::net::UnixStream;
 use std::os::unix::process::CommandExt;
@@ -104,9 +104,7 @@ impl Transport for SessionTransport {
 fn connect(known: &Known, session: &mut Session) -> Result<OwnedFd, String> {
     let Some(jump) = &known.jump else {
         let refused = |error| format!("{}:{}: {error}", known.host, known.port);
-        let mut addresses = (known.host.as_str(), known.port).to_socket_addrs().map_err(refused)?;
-        let address = addresses.next().ok_or_else(|| format!("{} has no address", known.host))?;
-        let stream = TcpStream::connect_timeout(&address, STEP_MAX / 2).map_err(refused)?;
+        let stream = connect_to_any_address(known).map_err(refused)?;
         stream.set_nodelay(true).map_err(refused)?;
         let keepalive =
             TcpKeepalive::new().with_time(KEEPALIVE_EVERY).with_interval(KEEPALIVE_EVERY);
@@ -129,6 +127,21 @@ fn connect(known: &Known, session: &mut Session) -> Result<OwnedFd, String> {
     let socket = near.try_clone().map_err(|error| error.to_string())?;
     session.set_tcp_stream(near);
     Ok(socket.into())
+}
+
+/// The server may listen on only one of the addresses of its name. Those of IPv4 come first, because
+/// the address of the login is also that of the node.
+fn connect_to_any_address(known: &Known) -> io::Result<TcpStream> {
+    let mut addresses = Vec::from_iter((known.host.as_str(), known.port).to_socket_addrs()?);
+    addresses.sort_by_key(SocketAddr::is_ipv6);
+    let mut first_error = None;
+    for address in addresses {
+        match TcpStream::connect_timeout(&address, STEP_MAX / 2) {
+            Ok(stream) => return Ok(stream),
+            Err(error) => first_error = first_error.or(Some(error)),
+        }
+    }
+    Err(first_error.unwrap_or_else(|| io::Error::other("the name has no address")))
 }
 
 /// A program whose input and output are the connection.
@@ -168,9 +181,9 @@ fn check_key(name: &str, known: &Known, session: &Session) -> Result<(), LoginEr
     };
     let refused = match check {
         CheckResult::Match => return Ok(()),
-        CheckResult::NotFound => Err(format!(
-            "its host key is unknown: run `ssh {name}` once, and verify the fingerprint"
-        )),
+        CheckResult::NotFound => {
+            Err(format!("its host key is unknown: {}", known.how_to_learn_key(name)))
+        }
         CheckResult::Mismatch => Err(format!(
             "its host key does NOT match the known key for {}: this may be a man-in-the-middle \
              attack. If the host was reinstalled, remove the old key with ssh-keygen -R '{}'",
