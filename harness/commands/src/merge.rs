@@ -1,14 +1,17 @@
 //! `tribunal merge`: the results of shards, made on several machines, as one suite in one folder.
 
+mod coherence;
+
 use super::suite::{self, artefacts};
 use crate::stored_hunt;
 use harness_case::cli::MergeArgs;
 use harness_config::exit::{Ending, Failure};
 use harness_config::shard::Shard;
 use harness_config::terminal::output::say;
+use harness_config::terminal::screen::harmless_sentence;
 use harness_store::copy_tree;
 use reports::suite::{Outcome, SuiteFacts, SuiteResults, TestFacts};
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::Path;
 
@@ -36,11 +39,11 @@ pub(super) fn merge(
             "--known applies to hunts; in a suite, use the key `known`".to_owned(),
         ));
     }
-    fs::create_dir_all(&args.out).map_err(|error| refused(&args.out, &error))?;
-    let out = fs::canonicalize(&args.out).map_err(|error| refused(&args.out, &error))?;
+    let out = &args.out;
     let mut parts = Vec::new();
     for folder in &args.folders {
-        if fs::canonicalize(folder).is_ok_and(|folder| folder == out) {
+        if fs::canonicalize(folder).is_ok_and(|it| fs::canonicalize(out).is_ok_and(|out| it == out))
+        {
             return Err(Failure::Usage(format!(
                 "{} is both an input and the output: choose another directory with --out DIR",
                 folder.display()
@@ -53,6 +56,10 @@ pub(super) fn merge(
         }
         parts.push((folder, part));
     }
+    let inputs = Vec::from_iter(parts.iter().map(|(folder, part)| (folder.as_path(), &part.facts)));
+    coherence::check(&inputs, harness_store::origin::commit_of_job())
+        .map_err(|mismatch| Failure::Usage(harmless_sentence(&mismatch.to_string())))?;
+    let _lock = artefacts::lock(out)?;
     let all: Vec<&SuiteFacts> = parts.iter().map(|(_, part)| &part.facts).collect();
     let mut merged = SuiteResults::from(joined(&all));
     let mut taken = BTreeSet::new();
@@ -72,26 +79,32 @@ pub(super) fn merge(
             let new = format!("runs/{:04}", test.number);
             // What was merged here before is not what this test did.
             let _ = fs::remove_dir_all(out.join(&new));
-            copy_tree(&folder.join(&old), &out.join(&new))
-                .map_err(|error| refused(&out, &error))?;
+            copy_tree(&folder.join(&old), &out.join(&new)).map_err(|error| refused(out, &error))?;
             let report = test.report.as_deref().and_then(|report| report.strip_prefix(&old));
             test.report = report.map(|report| format!("{new}{report}"));
             merged.warnings.insert(test.number, warnings);
             merged.details.extend(details.map(|it| (test.number, it)));
+            artefacts::add_runs(out, &test);
             merged.facts.tests.push(test);
         }
     }
     merged.facts.tests.sort_by_key(|test| test.number);
-    merged.facts.tests.extend(missing(&all, free));
+    for test in missing(&all, free) {
+        let _ = fs::remove_dir_all(out.join(test.directory()));
+        merged.facts.tests.push(test);
+    }
     if deny_warnings {
         merged.deny_warnings();
     }
     for test in merged.facts.tests.iter().filter(|test| test.outcome != Outcome::Passed) {
         suite::print_result(test);
     }
-    let ending = artefacts::ending(&merged.facts);
-    artefacts::write(&args.out, merged)?;
-    ending
+    if let Ok(last) = artefacts::read(out) {
+        merged.remember(last);
+    }
+    artefacts::write(out, &mut merged)?;
+    artefacts::announce(out, &merged);
+    artefacts::ending(&merged.facts)
 }
 
 fn refused(path: &Path, error: &std::io::Error) -> Failure {
@@ -117,6 +130,7 @@ fn joined(parts: &[&SuiteFacts]) -> SuiteFacts {
         suite: several(&mut parts.iter().map(|part| part.suite.clone())),
         profile: Some(profile).filter(|profile| !profile.is_empty()),
         shard: None,
+        selection: None,
         started_at: parts.iter().map(|part| part.started_at.clone()).min().unwrap_or_default(),
         // They ran side by side.
         seconds: parts.iter().map(|part| part.seconds).fold(0.0, f64::max),
@@ -129,8 +143,13 @@ fn joined(parts: &[&SuiteFacts]) -> SuiteFacts {
 
 /// A part that nobody brought is an error, as a test is that could not be run.
 fn missing(parts: &[&SuiteFacts], free: usize) -> impl Iterator<Item = TestFacts> + use<> {
-    let shards = parts.iter().filter_map(|part| part.shard.as_deref()?.parse::<Shard>().ok());
-    Shard::missing(shards).enumerate().map(move |(at, shard)| TestFacts {
+    let mut suites: BTreeMap<Option<u32>, Vec<Shard>> = BTreeMap::new();
+    for part in parts {
+        let shard = part.shard.as_deref().and_then(|it| it.parse::<Shard>().ok());
+        suites.entry(part.selection).or_default().extend(shard);
+    }
+    let missing = suites.into_values().flat_map(|shards| Shard::missing(shards.into_iter()));
+    missing.enumerate().map(move |(at, shard)| TestFacts {
         number: free + at,
         name: format!("part {shard}"),
         outcome: Outcome::Error,

@@ -28,6 +28,7 @@ pub mod history_file;
 pub mod log_excerpts;
 pub mod origin;
 pub mod page_links;
+pub mod portable_names;
 pub mod scripted;
 pub mod secret_search;
 pub mod tested;

@@ -7,11 +7,11 @@ use std::path::PathBuf;
 pub const COMMIT: &str = "commit";
 pub const BUILD: &str = "build under test";
 
+const COMMIT_VARIABLES: [&str; 3] = ["GITHUB_SHA", "CI_COMMIT_SHA", "GIT_COMMIT"];
+
 /// By what it is called, the variables that CI servers set: GitHub, GitLab, Jenkins.
-const VARIABLES: [(&str, &[&str]); 2] = [
-    (COMMIT, &["GITHUB_SHA", "CI_COMMIT_SHA", "GIT_COMMIT"]),
-    ("job", &["GITHUB_JOB", "CI_JOB_NAME", "JOB_NAME"]),
-];
+const VARIABLES: [(&str, &[&str]); 2] =
+    [(COMMIT, &COMMIT_VARIABLES), ("job", &["GITHUB_JOB", "CI_JOB_NAME", "JOB_NAME"])];
 
 /// The commit, the job and the machine, those that are known.
 pub fn known() -> Vec<(String, String)> {
@@ -22,6 +22,12 @@ pub fn known() -> Vec<(String, String)> {
     });
     let host = host_name().map(|host| ("host".to_owned(), host));
     of_server.chain(host).filter(|(_, text)| !text.is_empty()).collect()
+}
+
+/// The variable with which a CI server names the commit of this job, and its value.
+pub fn commit_of_job() -> Option<(&'static str, String)> {
+    let named = COMMIT_VARIABLES.into_iter().find_map(|it| Some((it, std::env::var(it).ok()?)));
+    named.filter(|(_, commit)| !commit.is_empty())
 }
 
 pub fn host_name() -> Option<String> {

@@ -76,7 +76,9 @@ fn printed_commands(directory: &Path) -> BTreeSet<String> {
         } else if path.extension().is_some_and(|it| it == "html" || it == "md") {
             for rest in fs::read_to_string(path).unwrap().split("<code>tribunal ").skip(1) {
                 let command = rest.split_once("</code>").unwrap().0;
-                commands.insert(command.replace("&#39;", "'").replace("&#34;", "\""));
+                commands.insert(
+                    command.replace("&#39;", "'").replace("&#34;", "\"").replace("\\_", "_"),
+                );
             }
         }
     }

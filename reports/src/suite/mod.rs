@@ -41,6 +41,9 @@ pub struct SuiteFacts {
     /// Which part of the tests this is: `2/5`. Nothing if it is all of them.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub shard: Option<String>,
+    /// A checksum of the tests that its shards divide among themselves.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub selection: Option<u32>,
     /// When it began, in UTC: `2026-12-18T05:44:36Z`.
     pub started_at: String,
     /// How long it took.
@@ -68,7 +71,7 @@ pub enum Outcome {
     Allowed,
     /// It could not be run, or control over it was lost.
     Error,
-    /// It was not run: the suite ended before.
+    /// It has no result: the suite has ended before it, or is still running.
     Skipped,
 }
 
@@ -249,6 +252,7 @@ mod tests {
             suite: "suite.toml".to_owned(),
             profile: None,
             shard: None,
+            selection: None,
             started_at: "2026-12-18T05:44:36Z".to_owned(),
             seconds: 36.185_656,
             version: "0.1.0".to_owned(),

@@ -59,11 +59,18 @@ fn failures(suite: &SuiteFacts) -> String {
     text + &more(bad.len())
 }
 
-/// Text that is no Markdown, HTML or link, in one line.
+/// The start of a text, as [`escaped`] gives it.
 fn plain(text: &str) -> String {
+    match text.char_indices().nth(TEXT_CHARS_MAX) {
+        Some((end, _)) => escaped(&text[..end]) + "…",
+        None => escaped(text),
+    }
+}
+
+/// Text that is no Markdown, HTML or link, in one line.
+fn escaped(text: &str) -> String {
     let mut plain = String::with_capacity(text.len());
-    let is_cut = text.chars().nth(TEXT_CHARS_MAX).is_some();
-    for c in text.chars().take(TEXT_CHARS_MAX) {
+    for c in text.chars() {
         match c {
             '\\' | '`' | '*' | '_' | '{' | '}' | '[' | ']' | '(' | ')' | '#' | '!' | '|' | '~' => {
                 plain.extend(['\\', c]);
@@ -74,19 +81,25 @@ fn plain(text: &str) -> String {
             // Else a server makes a link or a mention of it.
             '@' => plain.push_str("&#64;"),
             ':' => plain.push_str("&#58;"),
+            // GitHub renders text between two of these as a formula.
+            '$' => plain.push_str("&#36;"),
             c if is_hidden(c) => plain.push(' '),
             c => plain.push(c),
         }
     }
-    if is_cut {
-        plain.push('…');
-    }
     plain
 }
 
-/// A command in a cell of a table.
+/// A command in a cell of a table. Markdown is still interpreted between the tags.
 fn code(command: &str) -> String {
-    let command: String = command.chars().map(|c| if is_hidden(c) { ' ' } else { c }).collect();
-    let command = command.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;");
-    format!("<code>{}</code>", command.replace('|', "&#124;"))
+    format!("<code>{}</code>", escaped(command))
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn a_command_keeps_the_characters_of_markdown() {
+        let command = super::code("a/*.wal b/* [x](y) `z` | <i>");
+        assert_eq!(command, r"<code>a/\*.wal b/\* \[x\]\(y\) \`z\` \| &lt;i&gt;</code>");
+    }
 }

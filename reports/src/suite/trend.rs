@@ -49,7 +49,8 @@ impl SuiteFacts {
         self.earlier = last.earlier.split_off(first);
     }
 
-    fn commit(&self) -> Option<&str> {
+    /// The commit that it has tested, if that is known.
+    pub fn commit(&self) -> Option<&str> {
         self.origin.iter().find(|(name, _)| name == "commit").map(|(_, commit)| commit.as_str())
     }
 }

@@ -1,10 +1,12 @@
-//! The files of a suite that has ended, and what a CI server is told of it.
+//! The result files of a suite, and what a CI server is told when it has ended.
 
 use super::github;
 use harness_config::exit::{Ending, Failure};
+use harness_config::terminal::output::tell;
 use harness_config::terminal::screen::{harmless_sentence, say};
 use harness_store::write_whole;
-use reports::suite::{Outcome, STYLE, SuiteFacts, SuiteResults};
+use nix::fcntl::Flock;
+use reports::suite::{Outcome, STYLE, SuiteFacts, SuiteResults, TestFacts};
 use std::fs::{self, OpenOptions};
 use std::io::Write;
 use std::path::{Component, Path};
@@ -14,6 +16,15 @@ pub(crate) const FORMAT: u32 = 1;
 
 /// No suite has more tests; results that come from elsewhere may say anything.
 const NUMBER_MAX: usize = 1_000_000;
+
+/// Creates a directory for results, and keeps other suites and merges out of it.
+pub(crate) fn lock(folder: &Path) -> Result<Flock<fs::File>, Failure> {
+    harness_search::state::directory::lock(folder).map_err(|failure| {
+        let cause = failure.to_string();
+        let cause = cause.lines().next().unwrap_or_default();
+        Failure::SetUp(format!("{cause}\nchoose another directory with --out DIR"))
+    })
+}
 
 /// What an earlier suite left in this folder.
 pub(crate) fn read(folder: &Path) -> Result<SuiteResults, Failure> {
@@ -44,33 +55,47 @@ fn is_of_a_run(report: &str) -> bool {
         && parts.into_iter().all(|part| matches!(part, Component::Normal(_)))
 }
 
-/// Writes the artefacts, and tells a CI server that wants to be told.
-pub(crate) fn write(folder: &Path, mut results: SuiteResults) -> Result<(), Failure> {
-    super::details::complete(&mut results, folder);
-    if let Ok(last) = read(folder) {
-        results.remember(last);
-    }
+/// Replaces all result files.
+pub(crate) fn write(folder: &Path, results: &mut SuiteResults) -> Result<(), Failure> {
+    super::details::complete(results, folder);
     let internal = |error: &dyn std::fmt::Display| Failure::Internal(error.to_string());
-    let summary = results.markdown();
     let document = results.to_json().map_err(|error| internal(&error))?;
-    for (name, text) in [
+    let files = [
+        ("results.json", format!("{document:#}")),
+        ("junit.xml", results.junit().map_err(|error| internal(&error))?),
+        ("summary.md", results.markdown()),
         ("index.html", results.index().map_err(|error| internal(&error))?),
         ("index.css", STYLE.to_owned()),
-        ("junit.xml", results.junit().map_err(|error| internal(&error))?),
-        ("summary.md", summary.clone()),
-        ("results.json", format!("{document:#}")),
-    ] {
-        write_whole(&folder.join(name), text.as_bytes())?;
+    ];
+    for (position, (name, text)) in files.iter().enumerate() {
+        if let Err(failure) = write_whole(&folder.join(name), text.as_bytes()) {
+            // Their old contents would pass for these results.
+            for (name, _) in &files[position..] {
+                let _ = fs::remove_file(folder.join(name));
+            }
+            return Err(failure);
+        }
     }
-    for test in &results.facts.tests {
-        harness_store::page_links::link_to_suite(&folder.join(test.directory()), folder);
+    Ok(())
+}
+
+/// Makes the stored runs of a test a part of the suite's artifact.
+pub(crate) fn add_runs(folder: &Path, test: &TestFacts) {
+    let store = folder.join(test.directory());
+    harness_store::page_links::link_to_suite(&store, folder);
+    if let Err(error) = harness_store::portable_names::archive_others(&store) {
+        tell(&format!("tribunal: an upload of {} may fail: {error}", store.display()));
     }
+}
+
+/// Prints the final results, and tells a CI server that wants to be told.
+pub(crate) fn announce(folder: &Path, results: &SuiteResults) {
     if let Some(page) = std::env::var_os("GITHUB_STEP_SUMMARY") {
         // A page that cannot be written is no reason to lose the result.
         let opened = OpenOptions::new().append(true).create(true).open(page);
-        let _ = opened.and_then(|mut page| page.write_all(summary.as_bytes()));
+        let _ = opened.and_then(|mut page| page.write_all(results.markdown().as_bytes()));
     }
-    github::annotate(&results);
+    github::annotate(results);
     for warning in results.shared_warnings() {
         let lines: Vec<String> = warning.text.lines().map(harmless_sentence).collect();
         let (label, tests) =
@@ -81,14 +106,14 @@ pub(crate) fn write(folder: &Path, mut results: SuiteResults) -> Result<(), Fail
     if results.facts.tests.iter().any(|it| it.verdict.as_deref() == Some("unknown")) {
         say(harness_config::terminal::remedies::describe([]).trim_end());
     }
-    Ok(())
 }
 
 /// How a command ends that has these results.
 pub(crate) fn ending(facts: &SuiteFacts) -> Result<Ending, Failure> {
-    match (facts.count(Outcome::Failed), facts.count(Outcome::Error)) {
-        (0, 0) => Ok(Ending::Valid),
-        (0, errors) => Err(Failure::SetUp(format!("{errors} tests could not be run"))),
+    match [Outcome::Failed, Outcome::Error, Outcome::Skipped].map(|it| facts.count(it)) {
+        [0, 0, 0] => Ok(Ending::Valid),
+        [0, 0, skipped] => Err(Failure::SetUp(format!("{skipped} tests were not run"))),
+        [0, errors, _] => Err(Failure::SetUp(format!("{errors} tests could not be run"))),
         _ => Ok(Ending::Invalid),
     }
 }

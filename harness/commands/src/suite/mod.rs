@@ -13,10 +13,10 @@ mod details;
 mod github;
 mod hunt;
 mod hunt_progress;
+mod journal;
 mod selection;
 mod verify;
 
-use crate::stored_hunt;
 use harness_case::CaseDraft;
 use harness_case::cli::SuiteArgs;
 use harness_case::suite::Test;
@@ -27,91 +27,43 @@ use harness_config::terminal::screen::{harmless, harmless_sentence, say};
 use harness_config::terminal::shell;
 use harness_run::executor;
 use harness_run::runner::interrupt::Interrupts;
-use harness_store::origin;
+use journal::Journal;
 use reports::Warnings;
-use reports::suite::{Outcome, SuiteFacts, SuiteResults, TestFacts};
-use selection::Selection;
+use reports::suite::{Outcome, TestFacts};
 use std::cmp::Reverse;
-use std::collections::{BTreeMap, BTreeSet};
-use std::fs;
+use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
-use std::sync::{Mutex, PoisonError};
+use std::sync::mpsc::{Sender, channel};
 use std::time::Instant;
 
 /// Runs a suite and writes its artefacts.
 pub(super) fn suite(args: &SuiteArgs, deny_warnings: bool) -> Result<Ending, Failure> {
-    let Selection { tests, options, kept, mut warnings, profile, shard } = selection::chosen(args)?;
+    let selection = selection::chosen(args)?;
     let interrupts = Interrupts::for_command()?;
-    let runs = args.out.join("runs");
-    fs::create_dir_all(&runs).map_err(|error| {
-        let out = args.out.display();
-        Failure::SetUp(format!(
-            "cannot create {out}: {error}\nchoose another directory with --out DIR"
-        ))
-    })?;
-    let (began, started_at) = (Instant::now(), jiff::Timestamp::now());
+    let _lock = artefacts::lock(&args.out)?;
+    let mut journal = Journal::begin(args, &selection, deny_warnings)?;
     let suite = Suite {
         args,
         deny_warnings,
-        tests: &tests,
-        options: &options,
+        tests: &selection.tests,
+        options: &selection.options,
         interrupts: &interrupts,
         gives_up: AtomicBool::new(false),
     };
     let deaf = github::Deaf::begin();
-    let mut found = kept;
-    for (test, of_test) in suite.run() {
-        warnings.insert(test.number, of_test);
-        found.push(test);
-    }
+    let (sender, finished) = channel();
+    std::thread::scope(|scope| {
+        scope.spawn(move || suite.run(&sender));
+        journal.record_all(&finished);
+    });
     drop(deaf);
-    found.sort_by_key(|test| test.number);
-    let builds = BTreeSet::from_iter(
-        found.iter().filter_map(|it| build_under_test(&args.out.join(it.report.as_ref()?))),
-    );
-    let builds = (!builds.is_empty())
-        .then(|| (origin::BUILD.to_owned(), harmless_sentence(&Vec::from_iter(builds).join("; "))));
-    let facts = SuiteFacts {
-        format: artefacts::FORMAT,
-        suite: args.file.display().to_string(),
-        profile,
-        shard,
-        started_at: started_at.strftime("%Y-%m-%dT%H:%M:%SZ").to_string(),
-        tests: found,
-        seconds: began.elapsed().as_secs_f64(),
-        version: harness_store::build_id::VERSION.to_owned(),
-        origin: origin::known().into_iter().chain(builds).collect(),
-        earlier: Vec::new(),
-    };
-    let mut results = SuiteResults::from(facts);
-    results.warnings = warnings;
-    if args.rerun_failed
-        && let Ok(last) = artefacts::read(&args.out)
-    {
-        results.details = last.details;
-        results.details.retain(|number, _| tests.iter().all(|test| test.number != *number));
-    }
-    if deny_warnings {
-        // Also the tests that are kept from the last suite.
-        results.deny_warnings();
-    }
-    let ending = artefacts::ending(&results.facts);
-    artefacts::write(&args.out, results)?;
-    match ending {
+    let results = journal.finish()?;
+    artefacts::announce(&args.out, &results);
+    match artefacts::ending(&results.facts) {
         Ok(Ending::Invalid) => Ok(Ending::Invalid),
         _ if interrupts.interrupted() => Ok(Ending::Interrupted),
         ending => ending,
     }
-}
-
-/// The images or programs that the run or the hunt with this report has tested.
-fn build_under_test(report: &std::path::Path) -> Option<String> {
-    let directory = report.parent()?;
-    let mut facts = match harness_store::RunDir::at(directory.to_owned()).record() {
-        Ok(record) => BTreeMap::from_iter(record.facts.options),
-        Err(_) => stored_hunt::read_journal(directory).ok()?.origin,
-    };
-    facts.remove(origin::BUILD)
 }
 
 /// A suite while it runs.
@@ -126,8 +78,7 @@ struct Suite<'a> {
 }
 
 impl Suite<'_> {
-    fn run(&self) -> Vec<(TestFacts, Warnings)> {
-        let facts = Mutex::new(vec![None; self.tests.len()]);
+    fn run(&self, finished: &Sender<(TestFacts, Warnings)>) {
         // Those that can run side by side come first.
         let mut queues: BTreeMap<Reverse<usize>, Vec<usize>> = BTreeMap::new();
         for (at, test) in self.tests.iter().enumerate() {
@@ -141,9 +92,13 @@ impl Suite<'_> {
                 while let Some(at) = queue.get(next.fetch_add(1, Ordering::Relaxed))
                     && !self.ends()
                 {
-                    let test = self.hold(&self.tests[*at]);
-                    self.tell(&test.0);
-                    facts.lock().unwrap_or_else(PoisonError::into_inner)[*at] = Some(test);
+                    let (test, warnings) = self.hold(&self.tests[*at]);
+                    if self.args.fail_fast
+                        && matches!(test.outcome, Outcome::Failed | Outcome::Error)
+                    {
+                        self.gives_up.store(true, Ordering::Relaxed);
+                    }
+                    finished.send((test, warnings)).expect("the journal outlasts the tests");
                 }
             };
             std::thread::scope(|scope| {
@@ -152,21 +107,10 @@ impl Suite<'_> {
                 }
             });
         }
-        let facts = facts.into_inner().unwrap_or_else(PoisonError::into_inner);
-        let skipped = |test: &Test| (facts_of(test, Outcome::Skipped), Warnings::default());
-        facts.into_iter().zip(self.tests).map(|(f, t)| f.unwrap_or_else(|| skipped(t))).collect()
     }
 
     fn ends(&self) -> bool {
         self.interrupts.interrupted() || self.gives_up.load(Ordering::Relaxed)
-    }
-
-    /// Prints how a test ended, and gives up after a failure if one is enough.
-    fn tell(&self, test: &TestFacts) {
-        if self.args.fail_fast && matches!(test.outcome, Outcome::Failed | Outcome::Error) {
-            self.gives_up.store(true, Ordering::Relaxed);
-        }
-        print_result(test);
     }
 
     /// Holds the runs of one test, and says how it ended.
@@ -174,8 +118,6 @@ impl Suite<'_> {
         let began = Instant::now();
         let folder = format!("runs/{:04}", test.number);
         let store = self.args.out.join(&folder);
-        // What an earlier suite left in this place is not what this test does.
-        let _ = fs::remove_dir_all(&store);
         let running = format!("running {}", harmless(&test.name));
         let activity = Activity::begin(harness_config::terminal::Progress::Auto, &running);
         let show_progress = |line: String| activity.update(format!("{running}: {line}"));

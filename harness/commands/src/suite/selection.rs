@@ -7,7 +7,6 @@ use harness_case::suite::filter::Filter;
 use harness_case::suite::{self, Test};
 use harness_config::exit::Failure;
 use harness_config::shard::Shard;
-use reports::Warnings;
 use reports::suite::{Outcome, SuiteFacts, TestFacts};
 use std::collections::BTreeMap;
 
@@ -17,11 +16,11 @@ pub(super) struct Selection {
     /// The run of each test, by its name.
     pub(super) options: BTreeMap<String, CaseDraft>,
     pub(super) kept: Vec<TestFacts>,
-    /// The warnings of the earlier suite, by the number of the test.
-    pub(super) warnings: BTreeMap<usize, Warnings>,
     pub(super) profile: Option<String>,
     /// Nothing for all tests.
     pub(super) shard: Option<String>,
+    /// See [`SuiteFacts::selection`].
+    pub(super) checksum: Option<u32>,
 }
 
 /// The tests that are asked for. All of the file is looked through: a test with a mistake in it is
@@ -34,7 +33,7 @@ pub(super) fn chosen(args: &SuiteArgs) -> Result<Selection, Failure> {
         ))
     })?;
     let last = args.rerun_failed.then(|| artefacts::read(&args.out)).transpose()?;
-    let (last, warnings) = last.map(|last| (last.facts, last.warnings)).unzip();
+    let last = last.map(|last| last.facts);
     // Whoever repeats a part of a suite means the same part, with the same values.
     let of_last = last.as_ref().map(|last| (last.profile.clone(), last.shard.clone()));
     let (profile, shard) = of_last.unwrap_or_default();
@@ -58,6 +57,8 @@ pub(super) fn chosen(args: &SuiteArgs) -> Result<Selection, Failure> {
     if tests.is_empty() {
         return Err(Failure::Nothing(format!("no test in {file} matches the selection")));
     }
+    // A repetition covers the tests of the last suite, whatever it runs again.
+    let checksum = last.as_ref().map_or_else(|| Some(checksum_of(&tests)), |last| last.selection);
     // A part without tests is as good as any: there may be more machines than tests.
     let tests = tests.into_iter().enumerate();
     let of_shard = |at: usize| at as u64 % args.shard.of == args.shard.part;
@@ -66,7 +67,12 @@ pub(super) fn chosen(args: &SuiteArgs) -> Result<Selection, Failure> {
         Some(last) => failed(tests, last)?,
         None => (tests, Vec::new()),
     };
-    Ok(Selection { tests, options, kept, warnings: warnings.unwrap_or_default(), profile, shard })
+    Ok(Selection { tests, options, kept, profile, shard, checksum })
+}
+
+fn checksum_of(tests: &[Test]) -> u32 {
+    let settings = Vec::from_iter(tests.iter().map(|it| (&it.name, &it.words, &it.expect)));
+    crc32fast::hash(serde_json::json!(settings).to_string().as_bytes())
 }
 
 /// Of these tests the ones that the last suite could not show to be as expected. They keep their

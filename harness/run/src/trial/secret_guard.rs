@@ -8,9 +8,9 @@
 use checkers_core::reason::Reason;
 use harness_case::TestCase;
 use harness_config::terminal::screen::harmless_sentence;
-use harness_store::RunDir;
 use harness_store::crash_states::IMAGES;
 use harness_store::secret_search::{Contents, search_file};
+use harness_store::{RunDir, portable_names};
 use reports::Warnings;
 use std::borrow::Cow;
 use std::fs::{self, FileType};
@@ -69,7 +69,20 @@ impl<'a> SecretGuard<'a> {
             format!("secrets remain in {count} of the run's files, such as {path}: {error}")
         });
         warnings.warn(Reason::CleanupFailed, failure);
+        warnings.note(Reason::KeptData, self.archive_unportable_names());
         warnings
+    }
+
+    /// It follows the sweep, which would not look into the archive. Gives a note on what it did.
+    fn archive_unportable_names(&self) -> Option<String> {
+        if self.keeps_all_files {
+            return None;
+        }
+        let files = "files whose names an upload of artifacts would refuse";
+        match portable_names::archive_others(self.run.path()) {
+            Ok(has_any) => has_any.then(|| format!("{files} are in {}", portable_names::ARCHIVE)),
+            Err(error) => Some(format!("{files} cannot be archived: {error}")),
+        }
     }
 
     fn sweep(&self) -> Sweep {
@@ -101,6 +114,7 @@ impl Drop for SecretGuard<'_> {
     fn drop(&mut self) {
         if !self.is_concluded {
             self.sweep();
+            self.archive_unportable_names();
         }
     }
 }

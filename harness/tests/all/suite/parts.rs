@@ -3,7 +3,9 @@
 use super::{SUITE, links, results, suite, tribunal};
 use reports::suite::{Outcome, TestFacts};
 use std::fs;
+use std::io::{BufRead, BufReader};
 use std::path::Path;
+use std::process::Stdio;
 
 /// What a part found has to be the same wherever it ran; how long it took need not.
 fn found(tests: &[TestFacts]) -> Vec<String> {
@@ -85,4 +87,63 @@ fn results_from_elsewhere_lead_nowhere_else() {
     assert_eq!(results(&folder.join("merged")).tests[0].report, None);
     assert!(folder.join("merged/runs/0001/log.txt").is_file());
     assert!(!folder.join("merged/runs/0001/link").exists());
+}
+
+#[test]
+fn results_that_do_not_belong_together_are_refused() {
+    let folder = tempfile::tempdir().unwrap();
+    let folder = folder.path();
+    fs::write(folder.join("suite.toml"), SUITE).unwrap();
+    let at_commit = |commit: &str, words: &str| {
+        tribunal(folder).env("GITHUB_SHA", commit).args(words.split(' ')).output().unwrap()
+    };
+    for (commit, flags) in [
+        ("new", "kept --shard 1/2 --out first"),
+        ("new", "kept --shard 2/2 --out second"),
+        ("old", "kept --shard 2/2 --out old"),
+        ("new", "kept --shard 2/3 --out third"),
+        ("new", "found --shard 2/2 --out other"),
+    ] {
+        assert!(at_commit(commit, &format!("suite --filter {flags}")).status.success());
+    }
+    for (parts, reason) in [
+        ("first old", "the commits new and old"),
+        ("old", "GITHUB_SHA says"),
+        ("first third", "the shards 1/2 and 2/3"),
+        ("first other", "different tests"),
+        ("first second first", "both are the shard 1/2"),
+    ] {
+        let output = at_commit("new", &format!("merge {parts} --out merged"));
+        assert_eq!(output.status.code(), Some(64), "{parts}");
+        assert!(String::from_utf8_lossy(&output.stderr).contains(reason), "{output:?}");
+        assert!(!folder.join("merged").exists());
+    }
+    assert!(at_commit("new", "merge first second --out merged").status.success());
+}
+
+#[test]
+fn a_running_suite_owns_its_directory_and_a_killed_one_leaves_only_its_own_results() {
+    let folder = tempfile::tempdir().unwrap();
+    let folder = folder.path();
+    let with_time = |time: &str| {
+        let defaults = "[defaults]\ntarget = 'raft'\non = 'sim'\nseeds = [1]\ntime = '5s'\n";
+        format!("{defaults}[[test]]\nname = 'short'\n[[test]]\nname = 'long'\ntime = '{time}'\n")
+    };
+    assert!(suite(folder, &with_time("5s"), &[]).status.success());
+    fs::write(folder.join("suite.toml"), with_time("2h")).unwrap();
+    let mut running = tribunal(folder).arg("suite").stdout(Stdio::piped()).spawn().unwrap();
+    let mut lines = BufReader::new(running.stdout.take().unwrap()).lines().map(Result::unwrap);
+    assert!(lines.any(|line| line.contains("passed")));
+    let second = suite(folder, &with_time("5s"), &[]);
+    running.kill().unwrap();
+    running.wait().unwrap();
+    assert!(String::from_utf8_lossy(&second.stderr).contains("another process is using"));
+    let outcomes = || {
+        let tests = results(&folder.join("suite-results")).tests;
+        Vec::from_iter(tests.iter().map(|test| test.outcome))
+    };
+    assert_eq!(outcomes(), [Outcome::Passed, Outcome::Skipped]);
+    assert_eq!(merge(folder, &["suite-results"], "merged"), Some(10));
+    assert!(suite(folder, &with_time("5s"), &["--rerun-failed"]).status.success());
+    assert_eq!(outcomes(), [Outcome::Passed; 2]);
 }
