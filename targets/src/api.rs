@@ -223,7 +223,7 @@ pub mod remote_client {
 
 /// Masks the values of `{env:NAME}` in everything that a system under test says.
 pub mod secrets {
-    pub use targets_core::secrets::{MASK, copy_masked, mask};
+    pub use targets_core::secrets::{MASK, mask};
 }
 
 /// One seed a run; every component draws from its own named stream.

@@ -32,6 +32,14 @@ pub(super) fn judge(
         })
     };
     let is_run = path.join("run.json").is_file() || !path.exists() && input != STANDARD_INPUT;
+    // No other question can be asked of masked values either.
+    let run = match path.ends_with("history.jsonl") {
+        true => path.parent().map(|directory| RunDir::at(directory.to_owned())),
+        false => is_run.then(stored).and_then(Result::ok),
+    };
+    if let Some(run) = run.filter(|it| it.record().is_ok_and(|it| it.has_masked_values)) {
+        return as_recorded(args, input, &run);
+    }
     let is_as_recorded = is_run && !question::asks_something(args);
     if !flags.rules().is_empty()
         && (is_as_recorded || matches!(request.model, Model::BuiltIn(Question::Transactions(_))))

@@ -31,7 +31,9 @@ pub fn load(run: &RunDir, spend: impl FnOnce(usize) -> Spend) -> Result<StoredRu
     let loaded = history_file::load(&run.history()?, ReadAs::default())?;
     let damage = loaded.notes.into_iter().next();
     let mut history = loaded.reading.history;
-    if let Some(missing) = TestCase::missing_checkers(&record) {
+    let masked = "it cannot be checked again, because secrets were masked in its results";
+    let masked = record.has_masked_values.then(|| masked.to_owned());
+    if let Some(missing) = TestCase::missing_checkers(&record).or(masked) {
         let Some(judged) = stored_verdict(run, &history) else {
             return Err(Failure::Usage(format!("{missing}, and the run has no stored verdict")));
         };

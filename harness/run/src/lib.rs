@@ -10,6 +10,7 @@ pub mod code_coverage;
 mod compat;
 pub mod executor;
 pub mod greeting;
+pub mod masking;
 pub mod model_processes;
 pub mod needs;
 pub mod panics;

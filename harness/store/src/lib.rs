@@ -77,6 +77,9 @@ pub struct RunRecord {
     pub system: Option<serde_json::Value>,
     /// Whether the run got as far as its final reads.
     pub final_reads: bool,
+    /// Whether the stored history has masks in place of values that the checks have seen.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_masked_values: bool,
     /// The verdict in a word, once there is one.
     pub verdict: Option<String>,
     /// The exit code, once the run has ended.

@@ -269,9 +269,7 @@ pub fn result(interface: Interface, f: &str, value: &Value) -> Option<Datum> {
 pub(super) fn success(interface: Interface, op: &Op, given: Option<&Value>, body: &str) -> Outcome {
     // Only the user's checker knows what an operation of `[workload]` may return.
     if interface == Interface::Commands {
-        let text = given.filter(|given| *given != "").map_or_default(Value::to_string);
-        let masked = secrets::mask(&text);
-        let result = if text.is_empty() { Value::Null } else { value(&masked) };
+        let result = given.filter(|given| *given != "").cloned().unwrap_or_default();
         return Outcome::Ok(Datum::from_json(result));
     }
     if !shape::has_result(op.f) {

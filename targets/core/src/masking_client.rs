@@ -1,4 +1,5 @@
-//! Keeps secrets that a system echoes out of the history.
+//! Keeps secrets that a system echoes in its errors out of the history. Results stay as they are
+//! until they are stored, because checks compare them.
 
 use crate::client::{AnyClient, Client};
 use crate::interfaces::commands::RUN;
@@ -6,71 +7,72 @@ use crate::links::NodeId;
 use crate::secrets::{End, Secrets, registered};
 use checkers_core::history::{Datum, Op, Outcome};
 use checkers_core::integrity::is_unreadable;
+use checkers_core::logins::server_reason;
+use checkers_core::watch::COMPACTED;
 use serde_json::Value;
 use std::borrow::Cow;
-use std::hash::{BuildHasher, RandomState};
-use std::sync::{Arc, LazyLock};
 
-/// Its key is random, so a hash cannot be used to test guesses at a secret.
-static ID_HASHER: LazyLock<RandomState> = LazyLock::new(RandomState::new);
-
-/// A client whose errors and results are masked.
+/// A client whose errors are masked.
 #[derive(Debug)]
-pub struct MaskingClient {
-    inner: AnyClient,
-    secrets: Arc<Secrets>,
-}
+pub struct MaskingClient(AnyClient);
 
 impl MaskingClient {
     /// Even a process without secrets may be told a credential in an error.
     pub fn wrap(inner: AnyClient) -> AnyClient {
-        Box::new(Self { inner, secrets: registered().unwrap_or_default() })
+        Box::new(Self(inner))
     }
 }
 
 impl Client for MaskingClient {
     async fn invoke(&mut self, node: NodeId, op: &Op) -> Outcome {
-        mask_outcome(&self.secrets, op.f, self.inner.invoke(node, op).await)
+        let outcome = self.0.invoke(node, op).await;
+        match &outcome {
+            Outcome::Ok(_) if op.f != RUN => outcome,
+            _ => mask_outcome(&registered().unwrap_or_default(), op.f, outcome),
+        }
     }
 }
 
-/// Masks only what the system chose freely. A secret may be an ordinary word such as `append`, and
-/// the words that checkers depend on must stay.
+/// Masks the texts that the system has chosen freely: errors, and the output of a test command.
 pub fn mask_outcome(secrets: &Secrets, f: &str, mut outcome: Outcome) -> Outcome {
+    // Clients shorten the texts that they quote.
+    let mask = |text: &mut String, start: usize| {
+        if let Cow::Owned(masked) = secrets.mask_with_credentials(&text[start..], End::Cut) {
+            text.replace_range(start.., &masked);
+        }
+    };
     match &mut outcome {
-        Outcome::Ok(Datum::Json(id)) if f == "generate" => mask_strings(id, &|text| {
-            // Different ids must stay different.
-            let Cow::Owned(masked) = secrets.mask_with_credentials(text, End::Whole) else {
-                return None;
-            };
-            Some(format!("{masked}#{:016x}", ID_HASHER.hash_one(text)))
-        }),
         Outcome::Ok(Datum::Json(complaint)) if f == RUN => {
-            mask_strings(complaint, &|text| {
-                Some(secrets.mask_with_credentials(text, End::Cut).into_owned())
-            });
+            for_each_string(complaint, &|text| mask(text, 0));
         }
         Outcome::Fail(Cow::Owned(error)) | Outcome::Info(Cow::Owned(error)) => {
-            let label = error.find(": ").filter(|_| is_unreadable(error)).map_or(0, |at| at + 2);
-            // Clients shorten the responses that they quote.
-            if let Cow::Owned(masked) = secrets.mask_with_credentials(&error[label..], End::Cut) {
-                error.replace_range(label.., &masked);
-            }
+            let start = label_length(error);
+            mask(error, start);
         }
         _ => {}
     }
     outcome
 }
 
-fn mask_strings(value: &mut Value, mask: &dyn Fn(&str) -> Option<String>) {
+/// The length of the words with which a client tells checks what kind of error this is. A secret
+/// may equal one of them.
+fn label_length(error: &str) -> usize {
+    if let Some(reason) = server_reason(error) {
+        error.len() - reason.len()
+    } else if is_unreadable(error) {
+        error.find(": ").map_or(0, |at| at + 2)
+    } else if error.starts_with(COMPACTED) {
+        COMPACTED.len()
+    } else {
+        0
+    }
+}
+
+fn for_each_string(value: &mut Value, change: &dyn Fn(&mut String)) {
     match value {
-        Value::String(text) => {
-            if let Some(masked) = mask(text) {
-                *text = masked;
-            }
-        }
-        Value::Array(items) => items.iter_mut().for_each(|item| mask_strings(item, mask)),
-        Value::Object(fields) => fields.values_mut().for_each(|item| mask_strings(item, mask)),
+        Value::String(text) => change(text),
+        Value::Array(items) => items.iter_mut().for_each(|item| for_each_string(item, change)),
+        Value::Object(fields) => fields.values_mut().for_each(|item| for_each_string(item, change)),
         Value::Null | Value::Bool(_) | Value::Number(_) => {}
     }
 }

@@ -63,13 +63,15 @@ impl ProgramOutput {
         let time = Duration::from_secs(Self::EPOCH_SECONDS) + Duration::from_nanos(world_ns);
         let stamp = (jiff::Timestamp::UNIX_EPOCH + time).strftime("%Y-%m-%dT%H:%M:%S%.6fZ ");
         let (log, stamp) = (&mut self.logs[node], stamp.to_string());
-        for line in crate::secrets::mask(&String::from_utf8_lossy(bytes)).split_inclusive('\n') {
+        for line in String::from_utf8_lossy(bytes).split_inclusive('\n') {
             if log.is_empty() || log.ends_with('\n') {
                 log.push_str(&stamp);
             }
             log.push_str(line);
             if log.len() > LOG_BYTES_MAX {
                 let from = log.floor_char_boundary(log.len() - LOG_BYTES_MAX / 2);
+                // The rest of a line might begin within a secret.
+                let from = log[from..].find('\n').map_or(from, |end| from + end + 1);
                 log.replace_range(..from, &format!("{LOG_GAP}\n"));
             }
         }
@@ -80,7 +82,7 @@ impl ProgramOutput {
     pub fn log_tail(&self, node: usize) -> String {
         let log = &self.logs[node];
         let end = &log[log.floor_char_boundary(log.len().saturating_sub(TAIL_BYTES))..];
-        let end = crate::secrets::mask_credentials(end);
+        let end = crate::secrets::mask(end);
         let lines = end.lines().map(|line| line.split_once("Z ").map_or(line, |(_, text)| text));
         let lines: Vec<&str> = lines.collect();
         lines[lines.len().saturating_sub(TAIL_LINES)..]

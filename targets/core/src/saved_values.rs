@@ -4,7 +4,7 @@
 
 use crate::secrets;
 use std::collections::BTreeMap;
-use std::sync::{PoisonError, RwLock};
+use std::sync::{Mutex, PoisonError, RwLock};
 
 /// The longest value. Each one becomes a pattern that all output is searched for.
 pub const BYTES_MAX: usize = 4096;
@@ -15,14 +15,26 @@ pub const SETTING_PREFIX: &str = "saved ";
 /// By name, and by the node for the values that a node keeps for itself.
 static VALUES: RwLock<BTreeMap<(String, Option<usize>), String>> = RwLock::new(BTreeMap::new());
 
+static NEW_VALUES: Mutex<Vec<String>> = Mutex::new(Vec::new());
+
 pub fn save(name: &str, value: &str) {
+    register(value);
+    NEW_VALUES.lock().unwrap_or_else(PoisonError::into_inner).push(value.to_owned());
+    insert(name, None, value);
+}
+
+/// The values since the last call, for a process whose run another one stores.
+pub fn take_new() -> Vec<String> {
+    std::mem::take(&mut NEW_VALUES.lock().unwrap_or_else(PoisonError::into_inner))
+}
+
+/// Masks a saved value from now on.
+pub fn register(value: &str) {
     secrets::register_literals(vec![value.to_owned()]);
-    // A simulation passes only tokens on to the process that stores the run.
     secrets::register_token(value);
     // A line that is being logged at this moment may lose only the value's long words, so the last
     // pass over the logs has to know the rest too.
     secrets::register_literals(vec![secrets::mask_credentials(value).into_owned()]);
-    insert(name, None, value);
 }
 
 /// Also keeps the value for this node, whatever other nodes save under that name.

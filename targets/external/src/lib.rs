@@ -308,8 +308,8 @@ impl SystemConfig {
         let SystemFile { client, leader, workload, .. } = &self.description;
         let clients = leader.iter().flat_map(|probe| &probe.client).chain([client]);
         let operations = workload.iter().flat_map(|workload| workload.operations.values());
-        let headers = Vec::from_iter(operations.map(|operation| &operation.headers));
-        let mut found = targets_clients::drivers::literal_secrets("", &serde_json::json!(headers));
+        let requests = operations.map(|it| serde_json::json!([it.headers, { "send": it.send }]));
+        let mut found = targets_clients::drivers::literal_secrets("", &requests.collect());
         for client in clients {
             found.extend(client.literal_secrets());
         }
@@ -358,10 +358,12 @@ pub struct ExternalSystem(SystemConfig);
 
 impl ExternalSystem {
     /// The system of a configuration that passed [`SystemConfig::check`]. From now on, this process
-    /// masks the values of its `{env:NAME}` placeholders, and the credentials of its clients.
+    /// masks the values of its `{env:NAME}` placeholders, the credentials of its clients, and those
+    /// in the environment that its nodes and commands inherit.
     pub fn new(config: SystemConfig) -> Self {
         secrets::register_named_in(&config.texts());
         secrets::register_literals(config.literal_secrets());
+        secrets::register_inherited();
         Self(config)
     }
 
@@ -416,7 +418,13 @@ impl System for ExternalSystem {
             *client = client.redacted();
         }
         if let Some(workload) = &mut configuration.description.workload {
-            workload.operations.values_mut().for_each(|operation| operation.headers.clear());
+            let is_http = self.0.description.has_http_client();
+            for operation in workload.operations.values_mut() {
+                operation.headers.clear();
+                if let Some(request) = operation.send.as_mut().filter(|_| is_http) {
+                    *request = secrets::mask_credentials(request).into_owned();
+                }
+            }
         }
         let SystemFile { system, roles, .. } = &self.0.description;
         let mut ready = roles.values().map(|role| &role.ready).chain([&system.ready]);

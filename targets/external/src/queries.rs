@@ -6,14 +6,13 @@ use super::operator::{Operator, StepError, masked_result};
 use super::pages;
 use super::steps::shown;
 use super::steps::{Step, Timeout};
-use checkers_core::service::listing::parse_line;
 use std::collections::BTreeSet;
 use std::fmt::Display;
 use std::time::Instant;
 use targets_clients::drivers::BODY_BYTES_MAX;
 use targets_core::inspection::{CommandResult, OUTPUT_BYTES_MAX, Query};
 use targets_core::links::NodeId;
-use targets_core::secrets::{mask, mask_declared, mask_quoted};
+use targets_core::secrets::{mask, mask_quoted};
 
 /// Decoding and masking may shorten an output that has reached its limit.
 const LIMIT_MARGIN_BYTES: usize = 16 << 10;
@@ -80,9 +79,7 @@ impl Operator {
         results
     }
 
-    /// All pages of a listing. Only its other text is masked, since a value may contain the digits
-    /// of a secret. Lines that differ in an undeclared credential are different effects, so those
-    /// are masked where a line is quoted.
+    /// All pages of a listing. They are compared, so whoever quotes a line masks it.
     fn list(
         &self,
         mut step: Step,
@@ -111,10 +108,7 @@ impl Operator {
             }
             let (lines, next) =
                 pages::read(format, page, requested.is_empty()).map_err(|error| fail(&error))?;
-            for line in lines.split_inclusive('\n') {
-                let is_value = parse_line(line.trim()).is_some();
-                output += &if is_value { line.into() } else { mask_declared(line) };
-            }
+            output += &lines;
             let Some(next) = next else { return Ok(output) };
             let request = step.request.as_mut().expect("only a response has a next page");
             let path_at = request.find('/').unwrap_or(request.len());
@@ -138,6 +132,8 @@ impl Operator {
     ) -> CommandResult {
         let timeout = Timeout::or_default(step.timeout);
         let (ended, page) = self.run_unmasked(step, (node, node), timeout, cancelled);
+        let is_violation =
+            ended.as_ref().is_err_and(|why| is_false_condition(step, why, &page.text));
         match self.logged(step, node, masked_result(step, node, ended, &page.text)) {
             // A mask may cover a part of the expected text, so the comparison is made without.
             Ok(output)
@@ -151,7 +147,7 @@ impl Operator {
             }
             Ok(output) => result.output = output,
             Err(error) => {
-                result.is_violation = is_false_condition(step, &error.why, &error.output);
+                result.is_violation = is_violation;
                 (result.error, result.output) = (Some(error.why), error.output);
             }
         }

@@ -74,7 +74,9 @@ pub(super) fn server_addresses(nodes: u8) -> Vec<SocketAddr> {
 fn notify(notice: &Notice) {
     // A single write, so that a login adds no system call to the schedule.
     let tokens = targets_core::secrets::take_new_tokens().into_iter().map(Notice::Token);
-    let lines = Vec::from_iter(tokens.flat_map(|it| json_line(&it)).chain(json_line(notice)));
+    let saved = targets_core::saved_values::take_new().into_iter().map(Notice::SavedValue);
+    let lines =
+        Vec::from_iter(tokens.chain(saved).flat_map(|it| json_line(&it)).chain(json_line(notice)));
     io::stdout().write_all(&lines).expect("the simulator takes every write");
 }
 

@@ -359,7 +359,11 @@ impl<'a> Talk<'a> {
             Outcome::Ok(found) => {
                 let argument =
                     if op.value == Datum::Nil { String::new() } else { format!(" {}", op.value) };
-                say(&format!("    {}{argument} is ok: {}", op.f, harmless(&found.to_string())));
+                say(&format!(
+                    "    {}{argument} is ok: {}",
+                    op.f,
+                    harmless(&targets_core::secrets::mask(&found.to_string()))
+                ));
                 if op.f == "cas" && matches!(op.value, Datum::Pair(NEVER_WRITTEN, _)) {
                     let cause = "cas succeeds although the key holds another value: its request does \
                                  not compare, or `ok` also matches the response to a failed comparison";

@@ -146,10 +146,12 @@ pub(crate) fn check_crash_states(
     let Some(run) = run else { return Ok(()) };
     let mut explanation = Vec::new();
     if has_failed {
+        let masked = crate::masking::HistoryMask::of(case).history(&recorded.history);
+        let stored = masked.as_ref().unwrap_or(&recorded.history);
         let (mut writer, mut events) =
-            (Writer::new(Vec::new()), recorded.history.events().iter().enumerate());
+            (Writer::new(Vec::new()), stored.events().iter().enumerate());
         recorded.file = events
-            .try_for_each(|(index, event)| writer.event(index, event, &recorded.history.symbols))
+            .try_for_each(|(index, event)| writer.event(index, event, &stored.symbols))
             .and_then(|()| writer.flush())
             .and_then(|()| {
                 run.write("history.jsonl", writer.get_mut()).map_err(std::io::Error::other)

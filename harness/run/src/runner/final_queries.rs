@@ -11,7 +11,7 @@ use std::collections::{BTreeSet, VecDeque};
 use std::time::Duration;
 use targets::external::Effects;
 use targets_core::inspection::{CommandResult, Evaluation, Query};
-use targets_core::secrets::mask;
+use targets_core::secrets::{QuotationMask, mask};
 
 pub(super) const PAUSE: Duration = Duration::from_millis(500);
 /// A shrinking backlog, or values that working workers have passed over, are awaited for so many
@@ -185,7 +185,7 @@ impl FinalQueries {
             ));
         }
         for quoted in listing.error.iter_mut().chain(&mut listing.other_text) {
-            *quoted = mask(quoted).into_owned();
+            *quoted = QuotationMask::new(results.iter().map(|it| it.output.as_str())).apply(quoted);
         }
         if self.first.is_exclusive {
             listing.lacks_baseline =

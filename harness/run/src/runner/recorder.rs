@@ -8,6 +8,7 @@
 // The former name and place, for programs that were written with them.
 pub use harness_config::terminal::progress::CompletionCounts as Counts;
 
+use crate::masking::HistoryMask;
 use crate::verdict::watch::Watch;
 use checkers::final_state::EVERY_NODE_NOTE;
 use checkers_core::history::jsonl::Writer;
@@ -31,6 +32,7 @@ pub struct Recorder {
     history: History,
     /// Nothing if the history is kept in memory alone.
     writer: Option<Writer<BufWriter<File>>>,
+    mask: HistoryMask,
     last_ns: u64,
     flushed_ns: u64,
     /// The first failure of the file. Recording goes on in memory: the verdict must not be lost
@@ -63,6 +65,7 @@ impl Recorder {
         Self {
             history,
             writer: None,
+            mask: HistoryMask::default(),
             last_ns: 0,
             flushed_ns: 0,
             failure: None,
@@ -72,6 +75,12 @@ impl Recorder {
             stops_only_at_crash: false,
             violation: None,
         }
+    }
+
+    /// Keeps secrets out of the file. The history in memory has the true values.
+    #[must_use]
+    pub(crate) fn masked(self, mask: HistoryMask) -> Self {
+        Self { mask, ..self }
     }
 
     /// Lets somebody look on, if there is one: a violation ends the recording.
@@ -210,7 +219,8 @@ impl Recorder {
         if self.failure.is_none()
             && let Some(writer) = &mut self.writer
         {
-            let written = writer.event(index, &event, &self.history.symbols);
+            let stored = self.mask.apply(event, &mut self.history.symbols);
+            let written = writer.event(index, &stored, &self.history.symbols);
             self.keep_failure(written);
         }
         if let (Some(watch), None) = (&mut self.watch, &self.violation) {

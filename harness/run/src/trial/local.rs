@@ -4,6 +4,7 @@ use super::late_notes;
 use super::victim_probes::VictimProbes;
 use crate::cluster::{self, Cluster};
 use crate::cluster_steps::ClusterSteps;
+use crate::masking::HistoryMask;
 use crate::runner::crash_states::RealNodes;
 use crate::runner::driver::{NemesisReport, RunClock};
 use crate::runner::interrupt::Interrupts;
@@ -154,6 +155,7 @@ pub(super) fn take_place(
         new_clients: case.target.system.is_a_program().then_some(&new_clients),
         children: children.clone(),
         recorder: Recorder::new(history, case.spec.nodes)
+            .masked(HistoryMask::of(case))
             .watched(Watch::with_crashes(case, &case.plan)),
         reports,
         nemesis: &nemesis,

@@ -268,13 +268,15 @@ impl Trial<'_> {
         }
         let activity = Activity::begin(case.spec.progress, "checking the history");
         let cancelled = || interrupts.impatient();
-        let (judged, coverage) = judge::judge_recorded(
+        let (mut judged, coverage) = judge::judge_recorded(
             Some(case),
             &record,
             &recorded.history,
             Spend::time(case.spec.check_budget),
             &cancelled,
         )?;
+        let true_history = crate::masking::conceal(case, &mut recorded.history, &mut judged);
+        record.has_masked_values = true_history.is_some();
         let mut later = warnings::of_history(self.case, &recorded, coverage);
         later.append(of_cluster);
         later.append(view_coverage::of_history(case, &recorded.history));
@@ -295,8 +297,8 @@ impl Trial<'_> {
             && !Shortcuts::of_this_process().is_verdict_only
         {
             let stop = || interrupts.interrupted();
-            let (history, window) =
-                (&recorded.history, simulated::window(&judged, &recorded.history));
+            let history = true_history.as_ref().unwrap_or(&recorded.history);
+            let window = simulated::window(&judged, history);
             activity.update("repeating the run to confirm the violation".to_owned());
             let (said, seen) = programs::confirm(self.case, (history, programs), window, &stop);
             later.append(said);
@@ -382,6 +384,7 @@ impl Trial<'_> {
             origin: case.origin.clone(),
             system: case.target.system.is_a_program().then(|| case.config.clone()),
             final_reads: false,
+            has_masked_values: false,
             verdict: None,
             exit_code: None,
         }

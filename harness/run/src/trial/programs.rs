@@ -30,7 +30,6 @@ pub(super) fn store(run: &RunDir, programs: &Programs) -> Result<(), Failure> {
     for (node, log) in (0..).map(NodeId).zip(&programs.output.logs) {
         let path = crate::cluster::log_of(run, node);
         path.parent().map(fs::create_dir_all).transpose().map_err(unwritten)?;
-        // Once more, because a program may have written a secret in two parts.
         fs::write(path, targets_core::secrets::mask(log).as_bytes()).map_err(unwritten)?;
     }
     if !programs.output.clients_log.is_empty() {

@@ -2,6 +2,7 @@
 
 use super::secret_guard::SecretGuard;
 use super::{Stored, Trial, create_history, note_what_was_recorded, programs, store};
+use crate::masking::{self, HistoryMask};
 use crate::panics;
 use crate::runner::interrupt::Interrupts;
 use crate::runner::recorder::Recorder;
@@ -42,7 +43,8 @@ pub(super) fn take_place(
     stop: &dyn Fn() -> bool,
     progress: &mut Progress,
 ) -> Result<(Simulated, Option<Programs>), Failure> {
-    let recorder = Recorder::new(create_history(run)?, case.spec.nodes);
+    let recorder =
+        Recorder::new(create_history(run)?, case.spec.nodes).masked(HistoryMask::of(case));
     let last_look = |world: &mut dyn Simulation, programs: &Programs| {
         programs::store(run, programs)?;
         let halt = halt.filter(|_| programs.output.failure.is_none());
@@ -68,6 +70,7 @@ pub(super) fn take_place(
         super::assertions::record_simulated(&programs.output, run, &mut simulated.recorded);
         let recorded = &mut simulated.recorded;
         let search = LogSearch::start(run.file("nodes"), case.spec.nodes, &case.checks());
+        search.read_outputs(&programs.output.logs);
         super::late_notes::append_from_logs(search, &programs.output.child_exits, run, recorded);
         super::user_checker::record(case, run, recorded, &|| false);
         super::late_notes::complete_evidence(case, run, recorded);
@@ -189,8 +192,10 @@ pub fn keep_until(
     let has_halted = programs.as_ref().is_some_and(|it| it.has_halted);
     note_what_was_recorded(&mut record, &simulated.recorded);
     let spend = Spend::time(case.spec.check_budget);
-    let (sentence, _) =
+    let (mut sentence, _) =
         judge::judge_recorded(Some(case), &record, &simulated.recorded.history, spend, &impatient)?;
+    record.has_masked_values =
+        masking::conceal(case, &mut simulated.recorded.history, &mut sentence).is_some();
     let markers = programs.and_then(|it| it.markers);
     let mut notes = super::markers::analyze(
         case,

@@ -1,6 +1,7 @@
 //! Runs the model and the checker of `[workload]` on a run, and records their verdicts.
 
 use super::late_notes;
+use crate::masking::HistoryMask;
 use crate::model_processes::command_in;
 use crate::runner::Recorded;
 use crate::verdict::user_model::UserModel;
@@ -12,12 +13,12 @@ use harness_store::RunDir;
 use serde_json::value::RawValue;
 use std::collections::BTreeMap;
 use std::fs::File;
-use std::io::{self, BufWriter, Read, Write};
+use std::io::{self, BufWriter, Read, Seek, Write};
 use std::path::Path;
 use std::process::{ExitStatus, Stdio};
-use std::sync::mpsc::{Sender, channel};
+use std::sync::mpsc::{Receiver, Sender, channel};
 use std::time::{Duration, Instant};
-use targets_core::secrets::{copy_masked, mask_quoted};
+use targets_core::secrets::{MaskingWriter, mask_quoted};
 
 const INPUT: &str = "operations.jsonl";
 const OUTPUT: &str = "checker.out";
@@ -62,30 +63,38 @@ pub(super) fn record(
         return;
     }
     let words = workload.checker.words().unwrap_or_default();
-    let result =
-        check(&words, &config.folder, run, &recorded.history, case.spec.check_budget, cancelled);
-    let result =
-        result.unwrap_or_else(|error| CheckerResult::missing(format!("the checker {error}")));
+    let result = check(&words, &config.folder, case, run, &recorded.history, cancelled);
+    let result = result.unwrap_or_else(|error| {
+        CheckerResult::missing(mask_quoted(&format!("the checker {error}")))
+    });
     late_notes::append(run, recorded, &[result], CheckerResult::to_event);
 }
 
 fn check(
     words: &[String],
     directory: &Path,
+    case: &TestCase,
     run: &RunDir,
     history: &History,
-    budget: Duration,
     cancelled: &dyn Fn() -> bool,
 ) -> Result<CheckerResult, CheckerError> {
-    let mut input = BufWriter::new(File::create(run.file(INPUT))?);
-    operations(history).try_for_each(|operation| writeln!(input, "{operation}"))?;
-    input.flush()?;
+    let masked = HistoryMask::of(case).history(history);
+    write_operations(masked.as_ref().unwrap_or(history), &File::create(run.file(INPUT))?)?;
+    let input = match masked {
+        // The checker gets the true values, in a file without a name.
+        Some(_) => {
+            let mut input = tempfile::tempfile_in(run.path())?;
+            write_operations(history, &input)?;
+            input.rewind().map(|()| input)?
+        }
+        None => File::open(run.file(INPUT))?,
+    };
+    let budget = case.spec.check_budget;
     let mut command = command_in(directory, words)?;
-    command.stdin(File::open(run.file(INPUT))?);
     let (sender, copies) = channel();
-    command
-        .stdout(capture(&run.file(OUTPUT), sender.clone())?)
-        .stderr(capture(&run.file(LOG), sender)?);
+    let (stdout, output) = capture(&run.file(OUTPUT), sender.clone())?;
+    let (stderr, log) = capture(&run.file(LOG), sender)?;
+    command.stdin(input).stdout(stdout).stderr(stderr);
     let child = command
         .spawn()
         .map_err(|error| io::Error::new(error.kind(), format!("{}: {error}", words[0])));
@@ -109,23 +118,39 @@ fn check(
     if let Some(error) = copy_error {
         return Err(error);
     }
-    let read =
-        |name| std::fs::read(run.file(name)).map(|it| mask_quoted(&String::from_utf8_lossy(&it)));
-    parse_verdict(&read(OUTPUT)?, &read(LOG)?, status)
+    let [output, log] = [output, log].map(|pieces| Vec::from_iter(pieces.try_iter().flatten()));
+    let log = mask_quoted(&String::from_utf8_lossy(&log));
+    let mut result =
+        serde_json::json!(parse_verdict(&String::from_utf8_lossy(&output), &log, status)?);
+    result["message"] = mask_quoted(result["message"].as_str().unwrap_or_default()).into();
+    Ok(serde_json::from_value(result).map_err(io::Error::other)?)
 }
 
-/// A pipe whose contents are masked before they reach the file.
-fn capture(path: &Path, errors: Sender<CheckerError>) -> io::Result<Stdio> {
-    let ((reader, writer), file) = (io::pipe()?, File::create(path)?);
+fn write_operations(history: &History, file: &File) -> io::Result<()> {
+    let mut file = BufWriter::new(file);
+    operations(history).try_for_each(|operation| writeln!(file, "{operation}"))?;
+    file.flush()
+}
+
+/// A pipe whose contents reach the file masked, and the receiver as they are.
+fn capture(path: &Path, errors: Sender<CheckerError>) -> io::Result<(Stdio, Receiver<Vec<u8>>)> {
+    let ((reader, writer), mut file) = (io::pipe()?, MaskingWriter::new(File::create(path)?));
+    let (sender, pieces) = channel();
+    let mut copy = move || -> Result<(), CheckerError> {
+        let (mut reader, mut buffer) = ((&reader).take(OUTPUT_BYTES_MAX + 1), [0; 8192]);
+        while let length @ 1.. = reader.read(&mut buffer)? {
+            file.write_all(&buffer[..length])?;
+            let _ = sender.send(buffer[..length].to_vec());
+        }
+        if reader.limit() == 0 { Err(CheckerError::TooMuchOutput) } else { Ok(()) }
+    };
     std::thread::Builder::new().name("checker".to_owned()).spawn(move || {
-        let error = match copy_masked(reader.take(OUTPUT_BYTES_MAX + 1), file) {
-            Ok(0..=OUTPUT_BYTES_MAX) => return,
-            Ok(_) => CheckerError::TooMuchOutput,
-            Err(error) => error.into(),
-        };
-        let _ = errors.send(error);
+        let copied = copy();
+        // The file is complete before the channel says so.
+        drop(copy);
+        copied.map_err(|error| errors.send(error))
     })?;
-    Ok(writer.into())
+    Ok((writer.into(), pieces))
 }
 
 fn parse_verdict(

@@ -85,6 +85,14 @@ impl LogSearch {
         Self { directory, nodes }
     }
 
+    /// Searches the output of simulated nodes, in place of their masked logs.
+    pub(crate) fn read_outputs(&self, logs: &[String]) {
+        for ((_, output, _), log) in self.nodes.iter().zip(logs) {
+            let mut output = output.lock().unwrap_or_else(PoisonError::into_inner);
+            output.read(log.as_bytes()).expect("reading from memory cannot fail");
+        }
+    }
+
     /// To be called once the logs are complete.
     pub(crate) fn finish(self) -> io::Result<Vec<(NodeId, NodeOutput)>> {
         let mut outputs = Vec::new();

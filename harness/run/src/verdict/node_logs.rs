@@ -149,7 +149,7 @@ fn start_of_final_usage(lines: &[&str]) -> Option<usize> {
 }
 
 pub(super) fn shorten(line: &str) -> String {
-    targets_core::secrets::mask_credentials(line.trim()).chars().take(LINE_CHARS_MAX).collect()
+    targets_core::secrets::mask(line.trim()).chars().take(LINE_CHARS_MAX).collect()
 }
 
 #[cfg(test)]

@@ -49,8 +49,8 @@ impl UserModel {
         cancelled: &(dyn Fn() -> bool + Sync),
     ) -> ModelResult {
         let Self { program, claim, spend } = self;
-        ModelResult(judge_within(*spend, &cancelled, |budget| {
-            program.check(claim, history, budget)
-        }))
+        let judgement =
+            judge_within(*spend, &cancelled, |budget| program.check(claim, history, budget));
+        ModelResult(crate::masking::mask_judgement(judgement, history))
     }
 }

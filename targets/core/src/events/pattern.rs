@@ -93,7 +93,7 @@ pub fn mask_message(line: &str) -> String {
 }
 
 fn mask_text(line: &str, is_for_step: bool) -> String {
-    let line = &*crate::secrets::mask_credentials(line);
+    let line = &*crate::secrets::mask(line);
     let (mut masked, mut is_in_path, mut previous) = (String::new(), false, " ");
     for token in tokens(line) {
         // An absolute path names the run's directory, which the next run does not have.

@@ -2,9 +2,10 @@
 //! or writes.
 //!
 //! ```text
-//!   {env:NAME}, literals of [client], logins --register--> the secrets of this process
+//!   {env:NAME}, literals of [client], logins, variables --register--> the secrets of this process
 //!   streams of output -------> MaskingWriter ------> log files
-//!   results and errors ------> MaskingClient ------> history
+//!   errors ------------------> MaskingClient ------> history
+//!   results -----------------> mask_value ---------> the stored history
 //!   any other captured text -> mask ---------------> verdicts, findings and reports
 //!   files of nodes ----------> contains_secret ----> kept, or withheld
 //!   Tribunal's own text -----> mask_declared ------> terminal
@@ -12,18 +13,25 @@
 //! ```
 //!
 //! The secrets belong to the process, as the environment that they come from does. Output is masked
-//! before it is written, so a run that is killed leaves no known value in its logs.
+//! before it is written, so a run that is killed leaves no known value in its logs. Checks get
+//! results and log lines before they are masked, so that a secret changes no verdict.
 
 mod credentials;
+mod environment;
 mod literals;
 mod pattern;
 mod placeholders;
+mod values;
 
 pub use credentials::{mask_credentials, register_token, take_new_tokens};
+pub use environment::{inherited_secrets, register_inherited, secrets_in_variable};
 pub use literals::{secrets_in_address, secrets_in_field};
 pub use placeholders::{fill_placeholders, with_placeholders};
+pub use values::{Parts, QuotationMask, labelled, mask_value};
 
 use pattern::{Match, Pattern};
+use serde::Deserialize;
+use serde_json::Map;
 use std::borrow::Cow;
 use std::collections::BTreeSet;
 use std::io::{self, Write};
@@ -114,14 +122,6 @@ pub fn contains_secret(data: &[u8]) -> bool {
         || credentials::contains_credential(data)
 }
 
-/// Copies a stream so that no secret of this process reaches `to`. Returns the bytes read.
-///
-/// # Errors
-/// Those of reading and writing.
-pub fn copy_masked(mut from: impl io::Read, to: impl Write) -> io::Result<u64> {
-    io::copy(&mut from, &mut MaskingWriter::new(to))
-}
-
 /// What is known about the end of a piece of output.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum End {
@@ -151,6 +151,11 @@ impl std::fmt::Debug for Secrets {
 impl Secrets {
     /// Returns nothing if no value is long enough to be masked.
     fn new(mut values: Vec<String>) -> Option<Self> {
+        // A system may echo a secret that is a JSON document as a structure.
+        let documents = values.iter().filter_map(|it| serde_json::from_str::<Map<_, _>>(it).ok());
+        let fields =
+            documents.flat_map(Map::into_values).filter_map(|it| String::deserialize(it).ok());
+        values.extend(Vec::from_iter(fields.filter(|it| it.len() >= WORD_BYTES_MIN)));
         values.sort();
         values.dedup();
         let mut patterns = Vec::new();

@@ -116,9 +116,6 @@ fn outcomes_are_masked_without_changing_what_checkers_see() {
     assert_eq!(mask_outcome(&secrets, "txn", steps.clone()), steps);
     let masked = mask_outcome(&secrets, "run", ok(json!({ "exit": 1, "said": "no response" })));
     assert_eq!(masked, ok(json!({ "exit": 1, "said": "no ***" })));
-
-    let id = |id: &str| format!("{:?}", mask_outcome(&secrets, "generate", ok(json!(id))));
-    assert_eq!(id("a-append"), id("a-append"));
-    assert_ne!(id("a-append"), id("a-response"));
-    assert!(!id("a-append").contains("append"));
+    let id = ok(json!("a-append"));
+    assert_eq!(mask_outcome(&secrets, "generate", id.clone()), id);
 }

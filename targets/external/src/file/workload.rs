@@ -25,7 +25,7 @@ impl SystemFile {
         self.has_operation_templates() && self.workload.iter().all(UserWorkload::has_no_program)
     }
 
-    fn has_http_client(&self) -> bool {
+    pub(crate) fn has_http_client(&self) -> bool {
         self.driver().is_ok_and(|it| it.name() == "http")
     }
 

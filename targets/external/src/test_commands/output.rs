@@ -5,8 +5,8 @@ use checkers_core::history::Datum;
 use serde_json::json;
 use std::io::Write;
 use targets_clients::assertions::records::{Findings, Lines};
-use targets_core::secrets::{MaskingWriter, mask_quoted};
-use targets_linux::cluster::log::LogFile;
+use targets_core::secrets::mask_quoted;
+use targets_linux::cluster::log::LogStream;
 
 /// How much of a command's last line is kept.
 const MESSAGE_CHARS_MAX: usize = 300;
@@ -14,7 +14,7 @@ const MESSAGE_CHARS_MAX: usize = 300;
 /// Standard output and standard error of one command.
 #[derive(Debug)]
 pub(super) struct Output {
-    log: Option<MaskingWriter<LogFile>>,
+    log: Option<LogStream>,
     lines: Lines,
     /// The last line that is neither empty nor an assertion.
     last: String,
@@ -23,7 +23,7 @@ pub(super) struct Output {
 }
 
 impl Output {
-    pub(super) fn new(command: &str, log: Option<MaskingWriter<LogFile>>) -> Self {
+    pub(super) fn new(command: &str, log: Option<LogStream>) -> Self {
         let findings = Findings::new(command);
         Self { log, lines: Lines::default(), last: String::new(), findings }
     }

@@ -29,13 +29,38 @@ const DRAINED_WITHIN: Duration = Duration::from_secs(1);
 /// Appends to a log, as one of possibly several writers. It never fails: a log that cannot be
 /// written, on a full disk, must not stop the node.
 #[derive(Debug)]
-pub struct LogFile {
+struct LogFile {
     file: Option<File>,
     /// The end of what did not fit.
     tail: Vec<u8>,
-    watchers: Watchers,
-    stamps: Stamps,
+    adds_stamps: bool,
     is_in_line: bool,
+}
+
+/// One stream of output. Watchers get it as it is, because checks depend on them, and its log gets
+/// it masked.
+#[derive(Debug)]
+pub struct LogStream {
+    log: MaskingWriter<LogFile>,
+    watchers: Watchers,
+    includes_stamps: bool,
+    is_in_line: bool,
+}
+
+impl Write for LogStream {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        self.log.write_all(bytes)?;
+        for part in bytes.split_inclusive(|byte| *byte == b'\n') {
+            let begins_line = !std::mem::replace(&mut self.is_in_line, !part.ends_with(b"\n"));
+            let has_stamp = begins_line && self.includes_stamps;
+            self.watchers.push(if has_stamp { without_stamp(part) } else { part });
+        }
+        Ok(bytes.len())
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
+    }
 }
 
 /// Whether the lines of a log begin with their time. Watchers never see it.
@@ -80,23 +105,18 @@ impl LogFile {
 
 impl Write for LogFile {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        if self.stamps == Stamps::None {
+        if !self.adds_stamps {
             self.append_or_note(bytes);
-            self.watchers.push(bytes);
             return Ok(bytes.len());
         }
         let now = jiff::Timestamp::now().strftime("%Y-%m-%dT%H:%M:%S%.6fZ ").to_string();
         let mut stamped = Vec::with_capacity(bytes.len());
         for part in bytes.split_inclusive(|byte| *byte == b'\n') {
             let begins_line = !std::mem::replace(&mut self.is_in_line, !part.ends_with(b"\n"));
-            let mut text = part;
-            match self.stamps {
-                Stamps::Added if begins_line => stamped.extend(now.bytes()),
-                Stamps::Included if begins_line => text = without_stamp(part),
-                _ => {}
+            if begins_line {
+                stamped.extend(now.bytes());
             }
             stamped.extend(part);
-            self.watchers.push(text);
         }
         self.append_or_note(&stamped);
         Ok(bytes.len())
@@ -126,14 +146,19 @@ pub fn without_stamp(line: &[u8]) -> &[u8] {
 }
 
 /// A writer for one stream of output, which it appends to this log.
-pub fn open(path: &Path) -> MaskingWriter<LogFile> {
+pub fn open(path: &Path) -> LogStream {
     open_with(path, Stamps::None)
 }
 
 /// The same, with times or without.
-pub fn open_with(path: &Path, stamps: Stamps) -> MaskingWriter<LogFile> {
-    let (file, watchers) = (open_for_append(path).ok(), Watchers::of(path));
-    MaskingWriter::new(LogFile { file, tail: Vec::new(), watchers, stamps, is_in_line: false })
+pub fn open_with(path: &Path, stamps: Stamps) -> LogStream {
+    let (file, adds_stamps) = (open_for_append(path).ok(), stamps == Stamps::Added);
+    LogStream {
+        log: MaskingWriter::new(LogFile { file, tail: Vec::new(), adds_stamps, is_in_line: false }),
+        watchers: Watchers::of(path),
+        includes_stamps: stamps == Stamps::Included,
+        is_in_line: false,
+    }
 }
 
 fn open_for_append(path: &Path) -> io::Result<File> {

@@ -18,7 +18,7 @@ pub struct LogWatch {
 }
 
 impl LogWatch {
-    /// Calls `on_line` with each masked line, without its line ending, of the streams that are
+    /// Calls `on_line` with each unmasked line, without its line ending, of the streams that are
     /// opened from now on. Logs that are copied from another host are not seen.
     pub fn new(log: &Path, on_line: impl Fn(&[u8]) + Send + Sync + 'static) -> Self {
         let callback: Arc<Callback> = Arc::new(on_line);

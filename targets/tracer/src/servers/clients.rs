@@ -202,6 +202,7 @@ impl ServerWorld {
             }
             Notice::Announce { node, note } => self.tell(node.0.into(), NodeEvent::Note(note)),
             Notice::Token(token) => targets_core::secrets::register_token(&token),
+            Notice::SavedValue(value) => targets_core::saved_values::register(&value),
             Notice::Run { id, node, words, environment, directory } => {
                 let at = usize::from(node.0);
                 let mut all = self.launches.nodes[at].processes[0].environment.clone();

@@ -310,7 +310,7 @@ impl ServerWorld {
             if part.ends_with(b"\n") {
                 let line = std::mem::take(line);
                 let text = String::from_utf8_lossy(line.trim_ascii_end());
-                self.search_line(NodeId(at as u8), targets_core::secrets::mask(&text).into_owned());
+                self.search_line(NodeId(at as u8), text.into_owned());
             }
         }
     }

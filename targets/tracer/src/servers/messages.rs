@@ -76,6 +76,8 @@ pub enum Notice {
     },
     /// A login has returned this secret.
     Token(String),
+    /// A step has saved this secret.
+    SavedValue(String),
     /// Asks for a command on a node.
     Run {
         id: u64,

@@ -6,7 +6,6 @@ use crate::verdict::recovery::{excused_nodes, expectation_of_service, final_serv
 use checkers_core::history::{Event, EventType, History, Op, Outcome, Process};
 use checkers_core::reason::Reason;
 use checkers_core::views::agreement::{Answer, Expected, Knowledge, Progress, Reply, View};
-use checkers_core::views::answers::Mismatch;
 use checkers_core::views::{Difference, Problem, Side, Summary, TOO_LONG, Transition};
 use checkers_core::words::{quoted, seconds};
 use harness_case::TestCase;
@@ -14,6 +13,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 use targets::external::user_workload::UserOperation;
 use targets_core::links::NodeId;
+use targets_core::secrets;
 use workloads::user_operations::UserOperations;
 
 const MS: u64 = 1_000_000;
@@ -388,15 +388,19 @@ impl<'a> Observer<'a> {
             node: names[node].clone(),
             index,
             answer: match answer {
-                Answer::Value(value) => Ok(self.known.exclusions.apply(read.f, &value)),
+                Answer::Value(value) => {
+                    let mut compared = self.known.exclusions.apply(read.f, &value);
+                    secrets::mask_value(&mut compared, secrets::Parts::All);
+                    Ok(compared)
+                }
                 Answer::Error(error) => Err(error),
                 Answer::Timeout => Err("timeout".to_owned()),
             },
         };
         Difference {
             call: self.describe(read),
-            path: first.map_or_default(Mismatch::pointer),
-            field: field.map(|name| quoted(name, 60)),
+            path: first.map_or_default(|it| masked_pointer(&it.pointer())),
+            field: field.map(|name| quoted(&secrets::mask(name), 60)),
             sides: sides.map(side),
             transition: None,
             waited_ms: waited_ns / MS,
@@ -419,7 +423,7 @@ impl<'a> Observer<'a> {
     fn describe(&self, op: &Op) -> String {
         let file = self.case.system.configuration.map(|it| &it.description);
         let text = file.map_or_default(|it| it.describe_call(op.f, &op.value.to_json()));
-        quoted(&targets_core::secrets::mask(&text), 1000)
+        quoted(&secrets::mask(&text), 1000)
     }
 
     pub(super) fn outage(&self, history: &History, what: &str, error: &str) -> Stop {
@@ -510,8 +514,17 @@ impl<'a> Observer<'a> {
             problem,
             standbys,
             stopped_answering,
-            left_out: self.known.left_out,
+            left_out: self.known.left_out.iter().map(|it| secrets::mask_quoted(it)).collect(),
             ..self.summary
         }
     }
+}
+
+/// A JSON pointer that leads to the same part of an answer after [`secrets::mask_value`].
+fn masked_pointer(pointer: &str) -> String {
+    let mask_name = |escaped: &str| {
+        let masked = secrets::labelled(&escaped.replace("~1", "/").replace("~0", "~"));
+        masked.map_or_else(|| escaped.to_owned(), |it| it.replace('~', "~0").replace('/', "~1"))
+    };
+    Vec::from_iter(pointer.split('/').map(mask_name)).join("/")
 }
