@@ -448,7 +448,7 @@ pub mod environments {
         /// Compose projects that are started for one run.
         pub mod project {
             pub use targets_docker::project::{
-                Volume, containers, foreign_volumes, own_volumes, register, registered, remove,
+                Volume, containers, own_volumes, register, registered, remove,
             };
         }
     }

@@ -48,6 +48,7 @@ impl CaseDraft {
         let capabilities = simulated
             .map_or_else(|| environment.capabilities(), SystemConfig::simulated_capabilities);
         let case = TestCase::validate(Self { system, spec }, &capabilities)?;
+        case.admit()?;
         case.check_steps_can_begin()?;
         if environment.is_simulated()
             && !system.target.system.is_a_program()

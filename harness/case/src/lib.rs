@@ -15,6 +15,7 @@ pub mod cli;
 pub mod compat;
 mod disks;
 mod draft;
+pub mod gate;
 pub mod leader_faults;
 mod merge;
 mod nodes;
@@ -122,7 +123,7 @@ impl TestCase {
             spec.fabric = default.fabric;
         }
         if !environment.backend.flags().contains(&"compose") {
-            spec.compose = None;
+            (spec.compose, spec.running_project) = (None, false);
             spec.services.clear();
         }
         environment.configure(self.system, spec)?;
@@ -161,15 +162,18 @@ impl TestCase {
             tag: &sweep::tag(&run.name()),
             needs_disks: self.needs(nemesis::fault::Need::Disk),
         };
-        let (ending, finish) = match self.environment.backend.prepare(&launch) {
-            Ok(Preparation::Delegated(code)) => return code,
-            Ok(Preparation::Here { site, finish }) => {
-                // Guard rails apply to steps as they do to random faults.
-                let allowed = self.check_steps(|fault| site.why_not(fault.entry()?));
-                (allowed.map_err(Failure::SetUp).and_then(|()| body(&site)), finish)
-            }
-            Err(failure) => (Err(failure), None),
-        };
+        // A replay does not come from a draft, which has passed the gate already.
+        let admitted = self.admit().and_then(|()| self.check_command_grants());
+        let (ending, finish) =
+            match admitted.and_then(|()| self.environment.backend.prepare(&launch)) {
+                Ok(Preparation::Delegated(code)) => return code,
+                Ok(Preparation::Here { site, finish }) => {
+                    // Guard rails apply to steps as they do to random faults.
+                    let allowed = self.check_steps(|fault| site.why_not(fault.entry()?));
+                    (allowed.map_err(Failure::SetUp).and_then(|()| body(&site)), finish)
+                }
+                Err(failure) => (Err(failure), None),
+            };
         // This precedes `finish`, which may end the process.
         if ending.is_err() && !registry::is_unhealed(run) {
             run.remove_if_unused();

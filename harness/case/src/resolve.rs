@@ -5,6 +5,7 @@ use crate::backends::{Selection, why_never};
 use checkers::invariants::DeliveryClaim;
 use checkers::liveness;
 use checkers_core::service::effects::SUBMIT;
+use checkers_core::watch;
 use harness_config::checks::{Checks, ChecksError};
 use harness_config::exit::Failure;
 use harness_config::system_file::SystemUnderTest;
@@ -165,7 +166,13 @@ impl TestCase {
         let omitted = last_value(&self.workload_options, WorkloadOption::WITHOUT.name);
         let is_omitted =
             |f: &str| omitted.as_ref().is_some_and(|all| all.split(',').any(|it| it == f));
-        let has = |f: &str| self.target.system.has(f) && !is_omitted(f);
+        // A compaction discards the history of every user of a store.
+        let is_global = |f: &str| {
+            f == watch::COMPACT
+                && self.workload.interface != Interface::Commands
+                && self.outlives_run()
+        };
+        let has = |f: &str| self.target.system.has(f) && !is_omitted(f) && !is_global(f);
         let audit = self
             .checks()
             .enforces(checkers::audit::CHECKER)

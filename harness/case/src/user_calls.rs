@@ -5,7 +5,6 @@ use super::resolve::last_value;
 use harness_config::exit::Failure;
 use nemesis::scenario::Scenario;
 use targets::external::SystemFile;
-use targets::external::user_workload::{OPERATIONS_OPTION, UserOperation};
 use workloads::call_list::{self, Entry};
 use workloads::user_operations::UserOperations;
 use workloads::user_operations::rounds::{ACROSS, ROUNDS};
@@ -91,28 +90,5 @@ impl TestCase {
             return Ok(());
         };
         Err(Failure::Usage(why))
-    }
-
-    /// The case for a cluster that others use: it has only the operations that are marked as safe.
-    pub fn with_only_safe_operations(&self) -> Result<Self, Failure> {
-        let file = self.file_with_operations().filter(|it| it.has_operation_templates());
-        let Some(mut workload) = file.and_then(SystemFile::expanded_workload) else {
-            return Ok(self.clone());
-        };
-        workload.operations.retain(|_, operation| operation.safe);
-        let mut operations = workload.operations.values();
-        if !operations.clone().any(|it| it.read_only)
-            || !operations.any(UserOperation::changes_data)
-        {
-            return Err(Failure::Usage(
-                "a cluster that runs already gets only the operations of [workload] with safe = \
-                 true: mark a read-only one, and one that changes only the data of this test"
-                    .to_owned(),
-            ));
-        }
-        let mut draft = self.draft();
-        draft.spec.options.push(format!("{OPERATIONS_OPTION}={}", workload.option()));
-        let Self { plan, operations, origin, .. } = self.clone();
-        Ok(Self { plan, operations, origin, ..draft.resolve_unplanned()? })
     }
 }

@@ -34,6 +34,8 @@ fn convert(yaml: Yaml) -> Value {
     match yaml {
         Yaml::String(text) => text.into(),
         Yaml::Integer(number) => number.into(),
+        // Writers of YAML 1.1 leave a string such as `12e34` without quotes.
+        Yaml::Real(text) if !text.contains('.') => text.into(),
         Yaml::Real(_) => yaml.as_f64().into(),
         Yaml::Boolean(value) => value.into(),
         Yaml::Array(items) => items.into_iter().map(convert).collect(),

@@ -16,14 +16,16 @@ use targets_core::links::NodeId;
 pub(super) fn dry_run(mut case: TestCase) -> Result<Ending, Failure> {
     let case = &mut case;
     let words = case.portable_words();
-    let preview = case.environment.backend.preview(case.environment.argument(), case.system)?;
     harness_run::needs::check_later_programs(case)?;
     case.install_node_names();
     let mut warnings = leader_faults::leave_out(case)?;
+    let offered = case.check_grants()?.offered;
+    let preview = case.environment.backend.preview(case.environment.argument(), case.system)?;
     add_ignored_settings(&mut warnings, case);
     let json = case.spec.json.then(|| "--json has no effect in a dry run".to_owned());
     warnings.warn(Reason::SettingIgnored, json);
-    let services = case.environment.backend.preview_services(&case.spec, &mut warnings)?;
+    let services =
+        case.environment.backend.preview_services(case.system, &case.spec, &mut warnings)?;
     warnings.accept(&case.spec.accept_warnings);
     let (roster, client_nodes) = (case.roster(), case.client_nodes());
     let yes_or_no = |is_so: bool| if is_so { "yes" } else { "no" }.to_owned();
@@ -38,7 +40,7 @@ pub(super) fn dry_run(mut case: TestCase) -> Result<Ending, Failure> {
     if let Some(result) = login::check(case, preview.service_addresses.as_ref())? {
         say(&format!("\nlogin: {result}"));
     }
-    let plan = harness_run::verdict::fault_coverage::plan_with_named_faults(case, &case.faults)?;
+    let plan = harness_run::verdict::fault_coverage::plan_with_named_faults(case, &offered)?;
     let scenarios = case.initial_scenarios()?;
     let (seed, seconds) = (case.seed.0, case.spec.time.as_secs_f64());
     say(&format!("\nfaults for seed {seed}, over {seconds} s:"));

@@ -12,5 +12,8 @@ pub(super) fn inventory(args: &InventoryArgs) -> Result<Ending, Failure> {
     }
     let draft = CaseDraft::parse([args.hosts.as_str()])?;
     let hosts = draft.environment()?.argument().unwrap_or_default().to_owned();
-    ssh::inventory(&hosts, args.dry_run, Some(draft.system))
+    let mut case = draft.resolve_unplanned()?;
+    harness_case::leader_faults::leave_out(&mut case)?;
+    case.check_grants()?;
+    ssh::inventory(&hosts, args.dry_run, Some(case.system))
 }

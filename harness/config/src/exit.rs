@@ -98,6 +98,9 @@ pub enum Failure {
     /// The controller lost its nodes or its record while the run went on.
     #[error("{0}")]
     ControlLost(String),
+    /// The user has ended the command while it prepared a run.
+    #[error("interrupted before the run began")]
+    Interrupted,
     /// A mistake of this program.
     #[error(
         "internal error: {0}\nthis is a bug in tribunal: please report it with the command line \
@@ -113,6 +116,7 @@ impl Failure {
             Self::Nothing(_) => 3,
             Self::SetUp(_) => 10,
             Self::ControlLost(_) => 11,
+            Self::Interrupted => Ending::Interrupted.code(),
             Self::Usage(_) => 64,
             Self::Internal(_) => 70,
         }

@@ -126,6 +126,7 @@ impl PartialSpec {
         self.crash_states.take_if(|count| count.is_none());
         self.events.take_if(|records| !*records);
         self.mark_values.take_if(|marks| !*marks);
+        self.running_project.take_if(|uses| !*uses);
         self.opening.take_if(|opens| !*opens);
         self.coverage.take_if(|records| !*records);
         self.restart_crashed.take_if(|restarts| !*restarts);
@@ -204,6 +205,7 @@ impl CaseSpec {
             ("seed", each(self.seed)),
             ("time", millis(Some(self.time))),
             ("compose", each(self.compose.iter().map(|file| file.display()))),
+            ("running-project", switch(self.running_project)),
             ("nodes", vec![names.unwrap_or_else(|| self.nodes.to_string())]),
             ("clients", each([self.clients])),
             ("clients-per-node", switch(self.clients_per_node)),

@@ -75,6 +75,10 @@ settings! {
     #[arg(long, value_name = "FILE", value_hint = clap::ValueHint::FilePath)]
     #[arg(help_heading = "Cluster")]
     compose: Option<PathBuf>,
+    /// Use the running Compose project, with its data, instead of starting a private copy
+    #[arg(long, help_heading = "Cluster")]
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    running_project: bool,
     /// Environment of the nodes; remote ones take an argument, as in ssh:INVENTORY or k8s:FILE
     #[arg(long, default_value = "local")]
     #[arg(help_heading = "Cluster", value_name = "ENVIRONMENT")]

@@ -201,6 +201,26 @@ pub fn excerpt(path: &Path, word: &str) -> String {
     })
 }
 
+/// The same for the value that these keys and positions lead to, or as far as they lead.
+pub fn excerpt_of_key(path: &Path, keys: &[String]) -> String {
+    let text = crate::text_file::read(file_of(path)).unwrap_or_default();
+    let Ok(table) = toml::de::DeTable::parse(&text) else { return String::new() };
+    let root = toml::de::DeValue::Table(table.into_inner());
+    let (mut value, mut span) = (&root, None);
+    for key in keys {
+        let by_position = key.parse::<usize>().ok().and_then(|position| value.get(position));
+        if let Some(inner) = value.get(key.as_str()).or(by_position) {
+            (value, span) = (inner.get_ref(), Some(inner.span()));
+        }
+    }
+    // The line of a table's header would not show what it sends.
+    let sent = ["send", "request", "run"].into_iter().find_map(|key| value.get(key));
+    sent.map(toml::Spanned::span)
+        .or(span)
+        .map(|span| Location::of(&text, span))
+        .map_or_default(|it| format!("line {}, column {}\n{}\n", it.line, it.column, it.excerpt))
+}
+
 fn made_of(name: &str, configuration: SystemConfig) -> Result<SystemUnderTest, Failure> {
     let refuse =
         |why: String| Failure::Usage(format!("{name}: {why}\nsee docs/reference/system-file.md"));

@@ -74,7 +74,8 @@ fn remove(
         );
         keys.extend(named.into_iter().map(|key| Some(*FIRST_KEY + key)));
     }
-    keys.extend(matches!(interface, Interface::Bank | Interface::Ids).then_some(None));
+    keys.extend((interface == Interface::Bank).then_some(None));
+    keys.extend((interface == Interface::Ids).then_some(Some(*FIRST_KEY)));
     let seat =
         ClientSeat { interface, addresses, options: ClientOptions::default(), log, tap: None };
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();

@@ -14,8 +14,6 @@ pub mod trial;
 pub mod antithesis {
     //! A test directory that was made for Antithesis.
 
-    pub use harness_case::backends::docker::antithesis::Project;
-
     use harness_case::backends::docker::antithesis::load;
     use harness_config::exit::Failure;
 

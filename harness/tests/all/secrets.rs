@@ -2,6 +2,7 @@
 
 #![allow(clippy::unwrap_used, reason = "helpers of tests may panic as tests do")]
 
+mod verdicts;
 mod whole_stores;
 
 use crate::support::machine::require_python_servers;

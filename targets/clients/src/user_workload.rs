@@ -73,9 +73,10 @@ pub struct UserOperation {
     /// The fields that are left out of its answer, as names or JSON pointers.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub ignore: Vec<String>,
-    /// Whether it may be sent to a cluster that others use.
-    #[serde(skip_serializing_if = "std::ops::Not::not")]
-    pub safe: bool,
+    /// Whether it may be sent to a cluster that outlives the run. By default that follows from what
+    /// it can write.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub safe: Option<bool>,
     /// Whether it is also done after the faults are healed.
     #[serde(rename = "final", skip_serializing_if = "std::ops::Not::not")]
     pub is_final: bool,
@@ -203,7 +204,7 @@ impl UserWorkload {
     }
 
     /// With a model, the read-only operations are final unless others are declared so.
-    fn is_final(&self, operation: &UserOperation) -> bool {
+    pub fn is_final(&self, operation: &UserOperation) -> bool {
         operation.is_final
             || operation.read_only
                 && !self.model.is_missing()

@@ -32,6 +32,8 @@ impl FreshKeys {
         match self.interface {
             Interface::Txn | Interface::Commit | Interface::Topic => {}
             Interface::Kv if key.is_none() => {}
+            // Its operations have no key, so all ids of a run are counted under its first one.
+            Interface::Ids => return (Some(self.first), value.clone()),
             Interface::Broadcast => return (key, moved_messages(value, by)),
             _ => return (key.map(|key| key + by), value.clone()),
         }
@@ -139,6 +141,7 @@ mod tests {
             ),
             (Interface::Commit, "decide", None, "5", "None 1005"),
             (Interface::Commit, "vote", None, r#"[5,"yes"]"#, r#"None [1005,"yes"]"#),
+            (Interface::Ids, "generate", None, "null", "Some(1000) null"),
             (Interface::Bank, "read", None, "null", "None null"),
         ] {
             let heard = Arc::new(Mutex::new(String::new()));

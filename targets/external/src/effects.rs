@@ -18,6 +18,8 @@ pub struct Effects {
     request: Option<String>,
     on: Option<String>,
     timeout: Option<Timeout>,
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    safe: bool,
     /// A JSON Pointer to the values of a page, in which `*` stands for every element.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) pointer: Option<String>,
@@ -38,8 +40,8 @@ pub struct Effects {
 
 impl Effects {
     pub(super) fn step(&self) -> Step {
-        let Self { run, request, on, timeout, .. } = self.clone();
-        Step { run, request, on, timeout, ..Step::default() }
+        let Self { run, request, on, timeout, safe, .. } = self.clone();
+        Step { run, request, on, timeout, safe, ..Step::default() }
     }
 
     /// Whether each node lists only its own effects. By default, one that reads its data does.

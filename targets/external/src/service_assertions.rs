@@ -1,9 +1,10 @@
 //! The assertions of Compose services, read through the file systems of their containers.
 //!
-//! A project that was started for the run has one directory for each service below
+//! A project that was started for the run has one directory for each container below
 //! [`MOUNT_POINT`]. Any other project has to set the variables itself, and its files are only read.
 
 use serde_json::Value;
+use std::collections::BTreeSet;
 use std::fs::File;
 use std::io;
 use std::os::fd::AsRawFd;
@@ -30,7 +31,7 @@ const LOOK_AGAIN_AFTER: Duration = Duration::from_millis(200);
 pub fn services_without_output(file: &Path) -> io::Result<Vec<String>> {
     let (_, services) = services(file)?;
     let silent = services.into_iter().filter(|service| service.files.is_empty());
-    Ok(silent.map(|service| service.name).collect())
+    Ok(Vec::from_iter(BTreeSet::from_iter(silent.map(|service| service.name))))
 }
 
 pub(super) fn collect(file: &Path) -> io::Result<Vec<Collector>> {
@@ -61,7 +62,12 @@ pub(super) fn collect(file: &Path) -> io::Result<Vec<Collector>> {
 
 fn collect_mounted(root: &File, running: &[&Service]) -> io::Result<Vec<Collector>> {
     let root = Path::new("/proc/self/fd").join(root.as_raw_fd().to_string());
-    if let Some(service) = running.iter().find(|service| !root.join(&service.name).is_dir()) {
+    let sees_directory = |service: &Service| {
+        let files =
+            service.files.iter().filter_map(|it| Path::new(it).strip_prefix(MOUNT_POINT).ok());
+        files.filter_map(Path::parent).all(|directory| root.join(directory).is_dir())
+    };
+    if let Some(service) = running.iter().find(|service| !sees_directory(service)) {
         return Err(io::Error::other(format!(
             "the service {} cannot see its directory; the store must have the same path on the \
              Docker host",
@@ -88,7 +94,7 @@ struct Service {
 
 fn services(file: &Path) -> io::Result<(Engine, Vec<Service>)> {
     let engine = Engine::find().map_err(io::Error::other)?;
-    let running = compose::running(&engine, file).map_err(io::Error::other)?;
+    let running = compose::running_replicas(&engine, file).map_err(io::Error::other)?;
     let service = |(name, container): (String, String)| {
         let known = engine.inspect(&container).map_err(io::Error::other)?;
         Ok(Service { name, container, files: output_files(&known["Config"]) })

@@ -98,6 +98,9 @@ pub struct Step {
     /// Whether it runs while the nodes start, because they are not ready without it.
     #[serde(rename = "before-ready", skip_serializing_if = "std::ops::Not::not")]
     pub(super) before_ready: bool,
+    /// Whether it may run on a cluster that outlives the run, whatever it writes.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub safe: bool,
     /// Whether its node is stopped.
     #[serde(skip)]
     pub(super) is_offline: bool,
@@ -120,14 +123,17 @@ pub struct LeaderProbe {
     pub client: Option<ClientConfig>,
     /// The role whose nodes can lead; by default those that serve clients.
     pub on: Option<String>,
+    /// Whether it may run on a cluster that outlives the run, whatever it writes.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub safe: bool,
 }
 
 impl LeaderProbe {
     /// The probe as a step, if it is a command or a request.
     pub(super) fn step(&self) -> Option<Step> {
-        let Self { run, request, contains, on, .. } = self.clone();
+        let Self { run, request, contains, on, safe, .. } = self.clone();
         let timeout = Some(Timeout(Duration::from_secs(2)));
-        let step = Step { run, request, contains, on, timeout, ..Step::default() };
+        let step = Step { run, request, contains, on, timeout, safe, ..Step::default() };
         (step.run.is_some() || step.request.is_some()).then_some(step)
     }
 }
@@ -153,6 +159,9 @@ pub struct FaultCommand {
     /// Whether the system may need an operator after it, so that recovery is not checked.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub destructive: bool,
+    /// Whether it may run on a cluster that outlives the run, whatever it writes.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub safe: bool,
     /// Its target, unless the fault is given another; by default any server.
     pub on: Option<String>,
     /// How long each command may take.

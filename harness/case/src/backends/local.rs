@@ -5,7 +5,6 @@
 
 use super::{Backend, Launch, Preparation, Site};
 use harness_config::exit::{Ending, Failure, conclude};
-use harness_config::terminal::output::tell;
 use harness_config::terminal::screen::{listing, say};
 use harness_config::terminal::shell;
 use harness_config::values::Fabric;
@@ -121,15 +120,15 @@ fn guardian(run: &RunDir, ended: Ended) -> ExitCode {
         }
         Ended::Killed(signal) => {
             let folder = shell::path(run.path());
-            tell(&format!(
-                "tribunal: the controller was terminated by signal {signal}; its nodes, namespaces \
+            let failure = Failure::ControlLost(format!(
+                "the controller was terminated by signal {signal}; its nodes, namespaces \
                  and faults were removed with it\nto check the recorded history: tribunal check \
                  {folder}"
             ));
             let left = ledger::replay(&run.file("faults.jsonl"), Mode::Undo);
             let clean = left.is_ok_and(|replay| !replay.leaves_faults());
-            let ending = if clean { Ending::Interrupted } else { Ending::FaultsRemain };
-            ExitCode::from(ending.code())
+            let code = conclude(Err(failure));
+            if clean { code } else { ExitCode::from(Ending::FaultsRemain.code()) }
         }
     }
 }

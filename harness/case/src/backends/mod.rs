@@ -23,6 +23,7 @@ pub use faults::{missing_feature, not_injected, requirements, supporting};
 pub use selection::Selection;
 pub(crate) use selection::SelectionError;
 
+use crate::gate::Grants;
 use harness_config::CaseSpec;
 use harness_config::exit::{Ending, Failure};
 use harness_config::system_file::SystemUnderTest;
@@ -172,6 +173,11 @@ pub trait Backend: Sync {
         ssh::refuse_running_service(system)
     }
 
+    /// What the user's files allow here. It connects to nothing.
+    fn grants(&self, _argument: Option<&str>, _system: SystemUnderTest) -> Result<Grants, Failure> {
+        Ok(Grants::default())
+    }
+
     /// The host of each node, if the argument names hosts. It connects to none.
     fn host_names(
         &self,
@@ -193,6 +199,7 @@ pub trait Backend: Sync {
     /// The same for services that the flags name. It refuses those that a run would refuse.
     fn preview_services(
         &self,
+        _system: SystemUnderTest,
         _spec: &CaseSpec,
         _warnings: &mut reports::Warnings,
     ) -> Result<Option<String>, Failure> {

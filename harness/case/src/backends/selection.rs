@@ -98,6 +98,9 @@ impl Selection {
             ("keep-data", spec.keep_data),
             ("compose", spec.compose.is_some()),
         ];
+        if spec.running_project && spec.compose.is_none() {
+            return Err(Failure::Usage("--running-project applies only to a Compose file".into()));
+        }
         let is_foreign = |(flag, given): &(_, bool)| *given && !self.backend.flags().contains(flag);
         let Some((flag, _)) = specific.into_iter().find(is_foreign) else { return Ok(()) };
         let owners = all_backends().filter(|backend| backend.flags().contains(&flag));

@@ -9,9 +9,10 @@ use std::path::PathBuf;
 const EXPLORATION: &str = "Exploration";
 
 /// The settings of a run that also apply to a command, by their field names.
-pub const SETTINGS: [&str; 27] = [
+pub const SETTINGS: [&str; 28] = [
     "target",
     "compose",
+    "running_project",
     "on",
     "faults",
     "scenario",

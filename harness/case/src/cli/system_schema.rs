@@ -135,6 +135,7 @@ impl Types {
             ("headers", &self.headers, "Headers of the request"),
             ("saves", &named(&self.any), "The parts of the output that become {saved:NAME}"),
             ("retry", &self.switch, "Whether it is repeated until its timeout"),
+            ("safe", &self.switch, "Whether it may reach a cluster that outlives the run"),
             ("before-ready", &self.switch, "Whether it runs before the nodes are ready"),
         ]);
         json!({ "anyOf": [text, step, { "type": "array", "items": { "anyOf": [text, texts, step] } }] })
@@ -164,6 +165,7 @@ impl Types {
             ("request", text, "A request that returns the values"),
             ("on", text, "A node, or a role to list on each of its nodes"),
             ("timeout", text, "The timeout of one listing"),
+            ("safe", &self.switch, "Whether it may reach a cluster that outlives the run"),
             ("pointer", text, "A JSON Pointer to the values, such as /data/*/id"),
             ("next", text, "A JSON Pointer to the URL of the next page"),
             ("separate", switch, "Whether each node lists only its own effects"),
@@ -180,6 +182,7 @@ impl Types {
             ("run", command, "A command that succeeds on the leader"),
             ("request", text, "A request that succeeds on the leader"),
             ("contains", text, "Text that the output must contain"),
+            ("safe", &self.switch, "Whether it may reach a cluster that outlives the run"),
             ("log", text, "A regular expression for the line that a new leader logs"),
             ("client", &self.client(), "A built-in client that queries the leader"),
             ("on", text, "The role whose nodes can be the leader"),
@@ -193,6 +196,7 @@ impl Types {
             ("steps", text, "The steps of a procedure, in place of a command"),
             ("when", &json!({ "enum": ["running", "stopped"] }), "The state of its node"),
             ("retry", &self.switch, "Whether the command is repeated until it succeeds"),
+            ("safe", &self.switch, "Whether it may reach a cluster that outlives the run"),
             ("undo", command, "The command that heals the fault"),
             ("destructive", &json!({ "type": "boolean" }), "The system need not recover from it"),
             ("on", text, "The default target of the fault"),
@@ -202,7 +206,11 @@ impl Types {
 
     fn mounts(&self) -> Value {
         table(&[
-            ("shared", &self.texts, "The bind mounts and volumes that runs may change"),
+            (
+                "shared",
+                &self.texts,
+                "The mounts, volumes, networks and ports that are not private to a run",
+            ),
             (
                 "no-data",
                 &json!({ "type": "boolean" }),
@@ -250,6 +258,7 @@ impl Types {
             ("then", &json!({ "type": ["object", "array"] }), "The requests that follow this one"),
             ("saves", &named(any), "The parts of the response that become {saved:NAME}"),
             ("again", responses, "Responses after which the request is repeated"),
+            ("safe", &self.switch, "Whether it may reach a cluster that outlives the run"),
             ("done", responses, "Responses with which the operation succeeds at once"),
             ("read-only", switch, "Whether this request has no effect"),
         ];
@@ -261,7 +270,10 @@ impl Types {
         table(
             &keys
                 .chain(operations)
-                .chain([("timeout", &self.text, "The client timeout")])
+                .chain([
+                    ("timeout", &self.text, "The client timeout"),
+                    ("safe", &self.switch, "Whether it may reach a cluster that outlives the run"),
+                ])
                 .collect::<Vec<_>>(),
         )
     }

@@ -94,11 +94,13 @@ fn prepare(args: &TryArgs, environment: Option<Selection>) -> Result<Tried, Fail
     let asks = config.description.clone();
     let system = SystemUnderTest::described(&file, config)?;
     // The other settings belong to the workload of the description, and this is no run of it.
-    let PartialSpec { nodes, services, compose, op_timeout, on, .. } = settings_of(system)?;
+    let PartialSpec { nodes, services, compose, running_project, op_timeout, on, .. } =
+        settings_of(system)?;
     let given = PartialSpec {
         nodes,
         services,
         compose,
+        running_project,
         on: environment.map(|it| it.to_string()).or(on),
         op_timeout: op_timeout.or(Some(OP_TIMEOUT)),
         faults: Some(vec!["none".to_owned()]),
@@ -115,8 +117,6 @@ fn talk(tried: &Tried, site: &Site) -> Result<Ending, Failure> {
     let Nodes::Real { deployment, tag } = &site.nodes else {
         return Err(Failure::Internal("`tribunal try` requires real processes".to_owned()));
     };
-    let case =
-        &if deployment.outlives_run() { case.with_only_safe_operations()? } else { case.clone() };
     if let Some(why) = harness_run::verdict::user_model::failure_to_start(case) {
         return Err(Failure::SetUp(why));
     }

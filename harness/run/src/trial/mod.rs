@@ -40,7 +40,8 @@ use checkers_core::reason::Reason;
 use checkers_core::verdict::Judgement;
 use checkers_linearizable::Violation;
 use harness_case::backends::{Nodes, Site};
-use harness_case::{TestCase, leader_faults, stands_for};
+use harness_case::gate::Availability;
+use harness_case::{TestCase, leader_faults};
 use harness_config::checks;
 use harness_config::exit::{Ending, Failure};
 use harness_config::terminal::activity::Activity;
@@ -56,12 +57,7 @@ use targets::external::assertions::Assertions;
 
 /// Runs a test in this process, without the faults that the site does not support.
 pub fn run_test(case: &TestCase, run: &RunDir, site: &Site) -> Result<Ending, Failure> {
-    let mut case = match &site.nodes {
-        Nodes::Real { deployment, .. } if deployment.outlives_run() => {
-            case.with_only_safe_operations()?
-        }
-        _ => case.clone(),
-    };
+    let mut case = case.clone();
     if matches!(&site.nodes, Nodes::Real { deployment, .. } if deployment.may_hold_earlier_data()) {
         super::test_data::use_fresh_values(&mut case);
     }
@@ -71,32 +67,7 @@ pub fn run_test(case: &TestCase, run: &RunDir, site: &Site) -> Result<Ending, Fa
     let of_leaders = leader_faults::leave_out(&mut case)?;
     let case = &case;
     let is_supported = |entry: &Entry| site.why_not(entry).is_none();
-    let (offered, missing): (Vec<&'static Entry>, Vec<&'static Entry>) =
-        case.faults.iter().copied().partition(|entry| is_supported(entry));
-    let claims = case.missing_claims(is_supported);
-    // Even `mixed` claims some fault: without any, a pass would say nothing about faults.
-    let is_none_left = offered.is_empty() && !missing.is_empty();
-    if (is_none_left || !claims.is_empty()) && !case.spec.allow_missing_faults {
-        let on = match case.environment.to_string().as_str() {
-            "local" | "sim" => String::new(),
-            environment => format!(" --on {}", shell::quoted(environment)),
-        };
-        let hint = format!(
-            "to continue without them: --allow-missing-faults\nto see what is missing: \
-             tribunal doctor{on}"
-        );
-        let is_claimed =
-            |entry: &&Entry| is_none_left || claims.iter().any(|name| stands_for(name, entry));
-        let reasons = by_reason(missing.iter().copied().filter(is_claimed), site);
-        let why = reasons.into_iter().map(|(reason, _)| reason).collect::<Vec<_>>().join("\n");
-        if is_none_left {
-            let text = format!("none of the requested faults is available: {why}\n{hint}");
-            return Err(Failure::Nothing(text));
-        }
-        let claims = claims.join(",");
-        let text = format!("--faults {claims} is not available: {why}\n{hint}");
-        return Err(Failure::SetUp(text));
-    }
+    let Availability { offered, missing } = case.available_faults(&|entry| site.why_not(entry))?;
     let mut plan = crate::verdict::fault_coverage::plan_with_named_faults(case, &offered)?;
     let unsupported =
         plan.extract_if(.., |it| fault(&it.fault).is_some_and(|it| !is_supported(it)));

@@ -362,7 +362,8 @@ impl Drop for Runner<'_> {
 
 /// The error message of a run that has no verdict.
 fn message(last_lines: &[String]) -> String {
-    let start = last_lines.iter().position(|line| line.starts_with("tribunal: ")).unwrap_or(0);
+    // Earlier lines with this prefix report progress.
+    let start = last_lines.iter().rposition(|line| line.starts_with("tribunal: ")).unwrap_or(0);
     last_lines[start..].join("\n").trim_start_matches("tribunal: ").to_owned()
 }
 

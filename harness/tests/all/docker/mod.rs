@@ -4,11 +4,15 @@ mod antithesis;
 mod assertions;
 mod clocks;
 mod exec;
+mod host_image;
+mod interruptions;
 mod leftovers;
 mod logs;
 mod mounts;
 mod own;
+mod ownership;
 mod preparation;
+mod privacy;
 mod projects;
 mod syncs;
 
@@ -133,7 +137,8 @@ fn the_compose_file_of_the_manual_is_put_on_trial_and_left_as_it_was() {
     let running = || docker(&["ps", "-q", "--filter", &of_project]).map(|ids| ids.lines().count());
     let before = running();
     let run = |nodes: &str, steps: &str| {
-        let services = ["run", "raft", "--compose", "compose.yml", "--nodes", nodes];
+        let mut services = vec!["run", "raft", "--compose", "compose.yml", "--nodes", nodes];
+        services.extend((running() != Some(0)).then_some("--running-project"));
         let rest = match steps {
             "none" => ["--rate=100", "--time=3s", "--faults", "none"],
             _ => ["--rate=100", "--time=5m", "--scenario", steps],

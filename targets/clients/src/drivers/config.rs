@@ -10,8 +10,9 @@ use serde_json::Value;
 use std::collections::BTreeMap;
 use std::fmt;
 
-/// The key that every driver has.
+/// The keys that every driver has.
 const TIMEOUT: &str = "timeout";
+const SAFE: &str = "safe";
 /// For drivers whose requests the user defines, and so can make idempotent.
 pub(super) const RETRY: Key = Key::new::<u8>("retry");
 
@@ -71,6 +72,9 @@ pub struct ClientConfig {
     /// How long a client waits for an answer.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub timeout: Option<String>,
+    /// Whether all that it sends may go to a cluster that outlives the run.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub safe: bool,
     #[serde(flatten)]
     values: BTreeMap<&'static str, Value>,
     #[serde(flatten)]
@@ -240,7 +244,7 @@ impl ClientConfig {
 
 impl fmt::Debug for ClientConfig {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { timeout, values, requests } = self.redacted();
+        let Self { timeout, values, requests, .. } = self.redacted();
         f.debug_map().entry(&TIMEOUT, &timeout).entries(values).entries(requests).finish()
     }
 }
@@ -266,6 +270,8 @@ impl<'de> Visitor<'de> for TableVisitor {
         while let Some(KnownKey(name)) = map.next_key()? {
             if name == TIMEOUT {
                 config.timeout = map.next_value()?;
+            } else if name == SAFE {
+                config.safe = map.next_value()?;
             } else if OPERATIONS.contains(&name) {
                 config.requests.extend(map.next_value::<Option<_>>()?.map(|one| (name, one)));
             } else {
@@ -283,7 +289,8 @@ impl<'de> Deserialize<'de> for KnownKey {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         let name = String::deserialize(deserializer)?;
         let declared = all().flat_map(ClientDriver::keys).map(Key::name);
-        let known: Vec<_> = declared.chain([TIMEOUT]).chain(OPERATIONS.iter().copied()).collect();
+        let known: Vec<_> =
+            declared.chain([TIMEOUT, SAFE]).chain(OPERATIONS.iter().copied()).collect();
         known.iter().copied().find(|known| *known == name).map(Self).ok_or_else(|| {
             let distinct = known.iter().enumerate().filter(|(at, it)| !known[..*at].contains(it));
             let known = Vec::from_iter(distinct.map(|(_, it)| *it)).join("`, `");

@@ -9,6 +9,7 @@
 //!   wire         a client with one connection to each node, for binary protocols
 //!   lines        the protocol of client programs and of `stdio` nodes
 //!   shorthand    a driver that stands for `http`            sql     transactions in several forms
+//!   unconfined   what a client may write outside of the keys of its run
 //! ```
 //!
 //! To add a protocol, write a file with a `DRIVER` that implements [`ClientDriver`], and add its
@@ -32,6 +33,7 @@ mod tls;
 mod tls;
 mod transport;
 mod typed_request;
+pub mod unconfined;
 mod wire;
 
 pub use config::{ClientConfig, Key};
@@ -51,6 +53,7 @@ pub use serves::database_interface;
 pub use sql::forms::SqlForms;
 pub use stdio::{NAME as STDIO, start_relay};
 pub use transport::NOT_TRUSTED;
+pub use unconfined::Unconfined;
 
 use super::description::Start;
 use super::seat::Seat;
@@ -193,6 +196,13 @@ pub trait ClientDriver: Debug + Sync {
         client.get::<String>("key-prefix").map(|prefix| prefix + "{key}")
     }
 
+    /// What its clients may write beside the keys that they are given and Tribunal's own tables. A
+    /// cluster that outlives the run gets such a client only if the user marks it as safe. By
+    /// default, nothing is known about it.
+    fn unconfined_writes(&self, _client: &ClientConfig, _interface: Interface) -> Vec<Unconfined> {
+        vec![Unconfined::of_client(&[self.name()], format!("the client `{}`", self.name()))]
+    }
+
     /// Whether its clients answer the operation [`REMOVE`].
     fn removes_keys(&self, _client: &ClientConfig) -> bool {
         false
@@ -270,7 +280,7 @@ pub fn add(drivers: &'static [&'static dyn ClientDriver]) {
     assert!(ADDED.set(drivers).is_ok(), "client drivers are added once");
 }
 
-/// Every key that `[client]` may have, beside `timeout` and the tables of operations.
+/// Every key that `[client]` may have, beside `timeout`, `safe` and the tables of operations.
 pub fn key_names() -> Vec<&'static str> {
     all().flat_map(ClientDriver::keys).map(Key::name).collect()
 }
@@ -281,7 +291,7 @@ pub fn operation_names() -> &'static [&'static str] {
 }
 
 /// Every driver: the bundled ones, then those that were added.
-fn all() -> impl Iterator<Item = &'static dyn ClientDriver> {
+pub fn all() -> impl Iterator<Item = &'static dyn ClientDriver> {
     BUNDLED.iter().chain(ADDED.get().copied().unwrap_or_default()).copied()
 }
 

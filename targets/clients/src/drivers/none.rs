@@ -2,6 +2,7 @@
 
 use super::{ClientConfig, ClientDriver, ConfigError, Connection, Key};
 use crate::description::Start;
+use crate::drivers::Unconfined;
 use targets_core::client::AnyClient;
 use targets_core::interfaces::Interface;
 
@@ -26,6 +27,10 @@ impl ClientDriver for Driver {
 
     fn has(&self, _: &ClientConfig, _: &str) -> bool {
         false
+    }
+
+    fn unconfined_writes(&self, _: &ClientConfig, _: Interface) -> Vec<Unconfined> {
+        Vec::new()
     }
 
     fn connect(&self, _: &Connection<'_>) -> Result<Vec<AnyClient>, ConfigError> {

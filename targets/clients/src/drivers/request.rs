@@ -45,6 +45,9 @@ pub struct Operation {
     pub(super) done: Option<Meanings>,
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub(super) read_only: bool,
+    /// Whether it may be sent to a cluster that outlives the run, whatever it writes.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub(super) safe: bool,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(super) then: Vec<Operation>,
 }
@@ -86,6 +89,8 @@ struct Table {
     done: Option<Meanings>,
     #[serde(default)]
     read_only: bool,
+    #[serde(default)]
+    safe: bool,
     #[serde(default, deserialize_with = "one_or_several")]
     then: Vec<Operation>,
 }
@@ -116,9 +121,9 @@ fn one_or_several<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Vec<Oper
 impl From<Table> for Operation {
     fn from(table: Table) -> Self {
         let Table { send, body, ok, fail, headers, version, retry, .. } = table;
-        let Table { saves, again, done, read_only, then, .. } = table;
+        let Table { saves, again, done, read_only, safe, then, .. } = table;
         let request = Request { send, body, ok, fail };
-        Self { request, headers, version, retry, saves, again, done, read_only, then }
+        Self { request, headers, version, retry, saves, again, done, read_only, safe, then }
     }
 }
 
@@ -133,6 +138,7 @@ impl From<Request> for Operation {
             again: None,
             done: None,
             read_only: false,
+            safe: false,
             then: Vec::new(),
         }
     }

@@ -111,12 +111,13 @@ pub(super) trait Dialect: Debug + Send + Sync + 'static {
         async { Ok(Err("unsupported operation".to_owned())) }
     }
 
-    /// Asks, and waits for the answer.
+    /// Asks, and waits for the answer. `key` is that of the operation, which a request for an id lacks.
     fn ask(
         &self,
         wire: &mut Wire,
         state: (&mut Self::Process, &mut Self::Session),
         request: &Request,
+        key: Option<i64>,
         tap: Option<&Tap>,
     ) -> impl Future<Output = Result<Reply, NoReply>> + Send;
 }
@@ -276,7 +277,7 @@ impl<D: Dialect> WireClient<D> {
         let asked = async {
             match &request {
                 TypedRequest::Plain(it) => {
-                    plan.dialect.ask(&mut wire, state, it, plan.tap.as_ref()).await
+                    plan.dialect.ask(&mut wire, state, it, op.key, plan.tap.as_ref()).await
                 }
                 TypedRequest::Range(it) => plan.dialect.change(&mut wire, state, it).await,
             }

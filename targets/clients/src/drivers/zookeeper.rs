@@ -13,6 +13,7 @@ use super::encoding::{self, Encoding};
 use super::wire::{self, Dialect, NoReply, Wire};
 use super::{ClientConfig, ClientDriver, ConfigError, Connection, Key, database_interface};
 use crate::description::Start;
+use crate::drivers::Unconfined;
 use crate::seat::Seat;
 use checkers_core::ranges::{BATCH, RangeRequest, SCAN};
 use std::io::{Error, ErrorKind};
@@ -140,6 +141,10 @@ impl ClientDriver for Driver {
     fn flags(&self, _: &Start, client: &ClientConfig) -> Vec<(&'static str, &'static str)> {
         // A session of a real client stays with one server, too.
         if syncs(client) { vec![] } else { vec![("ask", "fixed")] }
+    }
+
+    fn unconfined_writes(&self, _: &ClientConfig, _: Interface) -> Vec<Unconfined> {
+        Vec::new()
     }
 
     fn connect(
@@ -460,6 +465,7 @@ impl Dialect for ZooKeeper {
         wire: &mut Wire,
         (seen, applied): (&mut Zxid, &mut Zxid),
         request: &Request,
+        _: Option<i64>,
         tap: Option<&Tap>,
     ) -> Result<Reply> {
         let Request::Kv(request) = request else {

@@ -3,6 +3,7 @@
 
 mod saved_values;
 mod start_order;
+mod unconfined;
 mod validation;
 mod workload;
 
@@ -344,8 +345,6 @@ impl SystemFile {
                 f == user_workload::ANY_OPERATION || workload.operations.contains_key(f)
             }
             None if self.effects.is_some() || f == SUBMIT => self.effects.is_some() && f == SUBMIT,
-            // A compaction discards the history of every user of a store.
-            None if f == watch::COMPACT && self.runs_already() => false,
             None if ranges::FUNCTIONS.contains(&f) => self.driver().is_ok_and(|it| {
                 (it.supports_ranges() || f == watch::DELETE && it.supports_watches())
                     && it.has(&self.client, f)

@@ -28,6 +28,9 @@ pub(super) const PROJECT: &str = "com.docker.compose.project";
 const FOLDER: &str = "com.docker.compose.project.working_dir";
 const FILES: &str = "com.docker.compose.project.config_files";
 const NUMBER: &str = "com.docker.compose.container-number";
+/// In a project that a run has started, each replica is a service of its own. These labels have the
+/// service and the number that it has in the user's file.
+pub const REPLICA_LABELS: [&str; 2] = ["tribunal.service", "tribunal.replica"];
 const ONE_OFF: &str = "com.docker.compose.oneoff";
 /// The environment variable with which Compose, too, is told which project is meant.
 const PROJECT_WANTED: &str = "COMPOSE_PROJECT_NAME";
@@ -41,6 +44,20 @@ static SELECTED: OnceLock<String> = OnceLock::new();
 /// file.
 pub fn select_project(name: &str) {
     let _ = SELECTED.set(name.to_owned());
+}
+
+/// Whether [`select_project`] has been called.
+pub fn has_selected_project() -> bool {
+    SELECTED.get().is_some()
+}
+
+/// The service of a container, and its number among the replicas.
+pub fn service_of(container: &Value) -> (&str, &str) {
+    let [service, number] = match label(container, REPLICA_LABELS[0]) {
+        "" => [SERVICE, NUMBER],
+        _ => REPLICA_LABELS,
+    };
+    (label(container, service), label(container, number))
 }
 
 impl Services {
@@ -174,11 +191,23 @@ pub fn find(engine: &Engine, file: &Path, names: &[String]) -> Result<Services, 
 
 /// The running container of each service of a file. Of several, the first one stands for them.
 pub fn running(engine: &Engine, file: &Path) -> Result<BTreeMap<String, String>, ComposeError> {
+    let mut first = BTreeMap::new();
+    for (service, container) in running_replicas(engine, file)? {
+        first.entry(service).or_insert(container);
+    }
+    Ok(first)
+}
+
+/// Every running container of a file with its service, in the order of their numbers.
+pub fn running_replicas(
+    engine: &Engine,
+    file: &Path,
+) -> Result<Vec<(String, String)>, ComposeError> {
     let whole = resolve(file)?;
     let list = engine.containers(SERVICE)?;
     let (_, mut found) = of_file(&list, file, &whole)?;
     found.retain(|one| one.container["State"] == "running");
-    found.sort_by_key(|one| std::cmp::Reverse(one.number.parse::<u32>().unwrap_or(u32::MAX)));
+    found.sort_by_key(|one| one.number.parse::<u32>().unwrap_or(u32::MAX));
     let id = |one: &Found<'_>| one.container["Id"].as_str().unwrap_or_default().to_owned();
     Ok(found.iter().map(|one| (one.service.to_owned(), id(one))).collect())
 }
@@ -213,10 +242,11 @@ pub(super) fn others(
     let other = |container: &Value| {
         let id = container["Id"].as_str()?.to_owned();
         // A container that is merely made from an image of the project has no number.
-        let number: u32 = label(container, NUMBER).parse().ok()?;
+        let (service, number) = service_of(container);
+        let number: u32 = number.parse().ok()?;
         let is_other =
             (with_stopped || container["State"] == "running") && !services.nodes.contains(&id);
-        is_other.then(|| (format!("{}-{number}", label(container, SERVICE)), id))
+        is_other.then(|| (format!("{service}-{number}"), id))
     };
     Ok(list.iter().filter_map(other).collect())
 }
@@ -252,7 +282,7 @@ fn of_file<'a>(
     for container in list.iter().filter(|it| is_selected(it) || is_of(it, whole)) {
         let project = label(container, PROJECT);
         if wanted.as_ref().map_or(!project.starts_with(TEMPORARY_PREFIX), |it| it == project) {
-            let (service, number) = (label(container, SERVICE), label(container, NUMBER));
+            let (service, number) = service_of(container);
             projects.entry(project).or_default().push(Found { container, service, number });
         }
     }

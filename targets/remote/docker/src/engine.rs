@@ -296,6 +296,13 @@ impl Engine {
         Ok(list.as_array().cloned().unwrap_or_default())
     }
 
+    /// The volumes, networks or images with this label. `kind` is their path in the API.
+    pub(crate) fn list(&self, kind: &str, label: &str) -> Result<Vec<Value>, EngineError> {
+        let path = format!("/{kind}?filters={}", encoded(&json!({ "label": [label] }).to_string()));
+        let listed = self.call(&format!("list {kind}"), "GET", &path, &Value::Null)?;
+        Ok(listed.as_array().or(listed["Volumes"].as_array()).cloned().unwrap_or_default())
+    }
+
     /// The containers with this label, as (id, value of the label).
     pub fn labelled(&self, label: &str) -> Result<Vec<(String, String)>, EngineError> {
         let list = self.containers(label)?;

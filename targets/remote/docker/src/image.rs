@@ -1,7 +1,10 @@
 //! The image: this program and nothing else, made once for each build of it. Runs name it by its
 //! build; in compose files of others it is `tribunal`, which is the newest.
+//!
+//! Users have images of that name too, and those that they build from ours inherit its label. So a
+//! tag is ours only if the label of its image repeats it.
 
-use super::engine::{Engine, EngineError, encoded};
+use super::engine::{Engine, EngineError, NOT_FOUND, encoded};
 use serde::Deserialize;
 use serde_json::Value;
 use sha2::{Digest, Sha256};
@@ -12,6 +15,8 @@ use targets_core::image_defaults::ImageDefaults;
 const REPOSITORY: &str = "tribunal";
 /// The tag that a name without one stands for.
 const NEWEST: &str = "latest";
+/// Its value is the tag of the build.
+const BUILD_LABEL: &str = "tribunal.build";
 /// Where the program lies in its image.
 pub(super) const PROGRAM: &str = "/tribunal";
 
@@ -54,16 +59,12 @@ pub(super) fn ensure(engine: &Engine) -> Result<String, EngineError> {
         let _ = write!(version, "{byte:02x}");
     }
     let name = format!("{REPOSITORY}:{version}");
-    let known =
-        engine.call("look for an image", "GET", &format!("/images/{name}/json"), &Value::Null);
-    match known {
-        Ok(_) => return Ok(name),
-        Err(EngineError::Refused { .. }) => {}
-        Err(unreachable) => return Err(unreachable),
+    if engine.has_image(&name)? {
+        return Ok(name);
     }
-    let entrypoint = encoded(&format!("ENTRYPOINT [\"{PROGRAM}\"]"));
-    let path =
-        format!("/images/create?fromSrc=-&repo={REPOSITORY}&tag={version}&changes={entrypoint}");
+    let changes = [format!("ENTRYPOINT [\"{PROGRAM}\"]"), format!("LABEL {BUILD_LABEL}={version}")];
+    let changes = changes.map(|change| format!("&changes={}", encoded(&change))).concat();
+    let path = format!("/images/create?fromSrc=-&repo={REPOSITORY}&tag={version}{changes}");
     let archive = archive(PROGRAM, &program).map_err(|error| refuse(error.to_string()))?;
     let mut answer =
         engine.send("import an image", "POST", &path, "application/x-tar", &archive)?;
@@ -74,22 +75,27 @@ pub(super) fn ensure(engine: &Engine) -> Result<String, EngineError> {
     if said.contains("\"error\"") || said.contains("\"message\"") {
         return Err(refuse(said));
     }
-    let newest = format!("/images/{name}/tag?repo={REPOSITORY}&tag={NEWEST}");
-    engine.call("tag an image", "POST", &newest, &Value::Null)?;
+    let newest = format!("/images/{REPOSITORY}:{NEWEST}/json");
+    let newest = engine.call_unless(&[NOT_FOUND], "inspect an image", "GET", &newest)?;
+    if newest.is_none_or(|it| own_tag(&it["Config"]["Labels"], &it["RepoTags"]).is_some()) {
+        let path = format!("/images/{name}/tag?repo={REPOSITORY}&tag={NEWEST}");
+        engine.call("tag an image", "POST", &path, &Value::Null)?;
+    }
     forget_others(engine, &name);
     Ok(name)
 }
 
+/// The tag that a run has given to an image, if a run has made it.
+fn own_tag(labels: &Value, tags: &Value) -> Option<String> {
+    let tag = format!("{REPOSITORY}:{}", labels[BUILD_LABEL].as_str()?);
+    tags.as_array()?.iter().any(|it| *it == tag).then_some(tag)
+}
+
 /// Removes the images of other builds. One that a container still needs is kept by the engine.
 fn forget_others(engine: &Engine, name: &str) {
-    let path = "/images/json?filters=%7B%22reference%22%3A%5B%22tribunal%22%5D%7D";
-    let images = engine.call("list images", "GET", path, &Value::Null).unwrap_or(Value::Null);
-    let tags = images.as_array().into_iter().flatten().flat_map(|image| {
-        image["RepoTags"].as_array().into_iter().flatten().filter_map(Value::as_str)
-    });
-    let newest = format!("{REPOSITORY}:{NEWEST}");
-    let old = |tag: &&str| *tag != name && *tag != newest && tag.starts_with("tribunal:");
-    for other in tags.filter(old) {
+    let images = engine.list("images/json", BUILD_LABEL).unwrap_or_default();
+    let tags = images.iter().filter_map(|image| own_tag(&image["Labels"], &image["RepoTags"]));
+    for other in tags.filter(|tag| tag != name) {
         // What stays behind only takes room.
         let _ = engine.call("remove an image", "DELETE", &format!("/images/{other}"), &Value::Null);
     }

@@ -19,11 +19,12 @@
 //! `engine` talks to the engine's socket, `image` makes the image of this program, `compose` finds
 //! services, `commands` runs programs in them, `logs` keeps their output, `outer` is what happens
 //! outside, `tidy` takes it away again. `context` chooses the engine, `host_paths` translates paths
-//! if the outer process is in a container, `project`, `copies` and `gate` are for Compose projects
-//! that a run starts, and `shell` runs the commands of a system's file.
+//! if the outer process is in a container, `project`, `addresses`, `copies` and `gate` are for
+//! Compose projects that a run starts, and `shell` runs the commands of a system's file.
 
 #![allow(missing_docs, reason = "for items that are not public API")]
 
+pub mod addresses;
 pub mod bridge;
 pub mod commands;
 pub mod compose;
@@ -86,6 +87,9 @@ pub struct Prepared {
     /// What containers need for a system of somebody's own.
     #[serde(default)]
     pub own: Option<Own>,
+    /// The credentials of the services, which the controller masks in their output.
+    #[serde(default)]
+    pub secrets: Vec<String>,
 }
 
 /// What the containers of somebody's own system have beside this program: its nodes, and the

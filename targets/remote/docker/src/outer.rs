@@ -11,6 +11,7 @@ use serde_json::{Value, json};
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::mpsc::channel;
+use std::sync::{Arc, OnceLock};
 use targets_core::links::NodeId;
 use targets_core::threads;
 
@@ -59,6 +60,8 @@ pub struct Errand {
     pub owner: (u32, u32),
     /// The command line, without the program.
     pub words: Vec<String>,
+    /// See [`Prepared::secrets`].
+    pub secrets: Vec<String>,
 }
 
 /// A controller that runs in its container. Dropped, it takes everything along that the run made.
@@ -69,6 +72,8 @@ pub struct Controller {
     tag: String,
     /// Containers without which the run cannot go on.
     sandboxes: Vec<String>,
+    /// Set when its output has ended: why some of it is missing, if any is.
+    output: Arc<OnceLock<Option<io::Error>>>,
 }
 
 /// What has ended a run, as seen from outside.
@@ -91,7 +96,8 @@ impl Controller {
         let image = image::ensure(engine)?;
         let (tag, engine) = (errand.tag.clone(), engine.clone());
         // From here on whatever exists is removed again.
-        let mut controller = Self { engine, id: String::new(), tag, sandboxes: Vec::new() };
+        let mut controller =
+            Self { engine, id: String::new(), tag, sandboxes: Vec::new(), output: Arc::default() };
         let (sandboxes, services) = match &errand.services {
             None => (controller.sandboxes(&image, errand)?, None),
             Some(services) => (Vec::new(), Some(controller.clients(&image, services)?)),
@@ -99,8 +105,8 @@ impl Controller {
         let clients = services.iter().map(|services: &Services| services.clients.clone());
         controller.sandboxes = sandboxes.iter().map(|(id, _)| id.clone()).chain(clients).collect();
         let (tag, run, owner) = (errand.tag.clone(), errand.run.clone(), errand.owner);
-        let own = errand.own.clone();
-        let prepared = Prepared { image, tag, run, owner, sandboxes, services, own };
+        let (own, secrets) = (errand.own.clone(), errand.secrets.clone());
+        let prepared = Prepared { image, tag, run, owner, sandboxes, services, own, secrets };
         let name = format!("tribunal-{}-controller", short(&errand.tag));
         controller.id = controller.engine.create(&name, &controller.spec(errand, &prepared)?)?;
         let path =
@@ -108,9 +114,12 @@ impl Controller {
         let output =
             controller.engine.send("forward the output", "POST", &path, "text/plain", &[])?;
         controller.engine.act(&controller.id, "start")?;
+        let forwarded = Arc::clone(&controller.output);
         threads::spawn("output", move || {
+            let (mut stdout, stderr) = (Tolerant(io::stdout(), None), Tolerant(io::stderr(), None));
             // Its end is noticed by whoever waits for the container.
-            let _ = engine::copy_streams(output.body, io::stdout(), io::stderr());
+            let _ = engine::copy_streams(output.body, &mut stdout, stderr);
+            let _ = forwarded.set(stdout.1.filter(|it| it.kind() != io::ErrorKind::BrokenPipe));
         });
         Ok(controller)
     }
@@ -141,6 +150,12 @@ impl Controller {
             });
         }
         first.recv().expect("somebody waits for the controller")
+    }
+
+    /// Waits for the last output of a controller that has exited. Says why standard output lacks
+    /// some, unless its reader has merely seen enough.
+    pub fn lost_output(&self) -> Option<&io::Error> {
+        self.output.wait().as_ref()
     }
 
     /// Removes every container of the run, and gives back what it has borrowed.
@@ -265,6 +280,22 @@ impl Drop for Controller {
     fn drop(&mut self) {
         // Whoever wants to know how it went calls `clean_up` before.
         let _ = self.clean_up();
+    }
+}
+
+/// A writer that only keeps its first error. The connection that carries the controller's output
+/// also holds its input open, so the run would end with it.
+struct Tolerant<W>(W, Option<io::Error>);
+
+impl<W: io::Write> io::Write for Tolerant<W> {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        let written = self.0.write_all(bytes).and_then(|()| self.0.flush());
+        self.1 = self.1.take().or(written.err());
+        Ok(bytes.len())
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
     }
 }
 

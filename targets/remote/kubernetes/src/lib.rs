@@ -48,7 +48,7 @@ pub use kubectl::{IN_CLUSTER, Kubectl, KubernetesError};
 pub use leftovers::Leftovers;
 pub use leftovers::remove_leftovers;
 pub use selector::{PodSelector, SelectedPod, SelectionOptions};
-pub use workload::{Workload, WorkloadSpec};
+pub use workload::{Workload, WorkloadSpec, granted};
 
 use targets_core::environment::Capabilities;
 use targets_linux::cluster::process::NO_PACE;

@@ -207,6 +207,19 @@ fn not_allowed(fault: &str) -> String {
     format!("`faults` in the cluster file does not allow \"{fault}\"")
 }
 
+/// The primitives that these grants leave.
+pub fn granted(grants: Grants) -> Capabilities {
+    let can =
+        |is_granted: bool, name: &str| is_granted.then_some(()).ok_or_else(|| not_allowed(name));
+    Capabilities {
+        process: can(grants.kill, "kill"),
+        pause: can(grants.pause, "pause"),
+        clock: can(grants.clock, "clock"),
+        links: can(grants.links, "links"),
+        ..super::supported()
+    }
+}
+
 /// Chooses the agents and their capabilities, and notes why faults are impossible without one.
 fn plan_agents(
     kubectl: &Kubectl,
@@ -356,17 +369,17 @@ impl Deployment for Workload {
     fn capabilities(&self) -> Capabilities {
         let Shared { grants, lacks_links, lacks_processes, lacks_clocks, .. } = &*self.shared;
         let hint = if self.lacks_deletion.is_none() { "; --faults delete is possible" } else { "" };
-        let can = |is_granted: bool, name: &str, reasons: &[&OnceLock<String>]| {
-            let reason = reasons.iter().find_map(|reason| reason.get().cloned());
-            let reason = (!is_granted).then(|| not_allowed(name)).or(reason);
+        let can = |granted: Result<(), String>, reasons: &[&OnceLock<String>]| {
+            let reason = granted.err().or_else(|| reasons.iter().find_map(|it| it.get().cloned()));
             reason.map_or(Ok(()), |reason| Err(format!("{reason}{hint}")))
         };
+        let granted = granted(*grants);
         Capabilities {
-            process: can(grants.kill, "kill", &[lacks_processes]),
-            pause: can(grants.pause, "pause", &[lacks_processes]),
-            clock: can(grants.clock, "clock", &[lacks_processes, lacks_clocks]),
-            links: can(grants.links, "links", &[lacks_links]),
-            ..super::supported()
+            process: can(granted.process, &[lacks_processes]),
+            pause: can(granted.pause, &[lacks_processes]),
+            clock: can(granted.clock, &[lacks_processes, lacks_clocks]),
+            links: can(granted.links, &[lacks_links]),
+            ..granted
         }
     }
 

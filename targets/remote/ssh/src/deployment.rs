@@ -23,6 +23,22 @@ pub fn supported() -> Capabilities {
     }
 }
 
+/// Those of them that these grants leave.
+pub fn granted(grants: super::Grants, has_power: bool) -> Capabilities {
+    let granted = |is_granted: bool, name: &str| match is_granted {
+        true => Ok(()),
+        false => Err(format!("the inventory does not grant \"{name}\" on every host")),
+    };
+    Capabilities {
+        process: granted(grants.kill, "kill"),
+        pause: granted(grants.pause, "pause"),
+        links: granted(grants.links, "links"),
+        clock: granted(grants.clock, "clock"),
+        disk: if has_power { supported().disk } else { Err(NO_POWER.to_owned()) },
+        ..supported()
+    }
+}
+
 /// A host cannot take its part.
 #[derive(Debug, thiserror::Error)]
 #[error("the host {name}: {why}")]
@@ -33,18 +49,11 @@ pub struct HostError {
 
 impl Deployment for &'static Hosts {
     fn capabilities(&self) -> Capabilities {
-        let granted = |is_granted: bool, name: &str| match is_granted {
-            true => Ok(()),
-            false => Err(format!("the inventory does not grant \"{name}\" on every host")),
-        };
         let has_power = self.hosts.iter().all(|host| host.settings.power.is_some());
         Capabilities {
-            process: granted(self.grants().kill, "kill"),
-            pause: granted(self.grants().pause, "pause"),
             links: self.lacks_links().map_or(Ok(()), Err),
             clock: self.lacks_clocks().map_or(Ok(()), Err),
-            disk: if has_power { supported().disk } else { Err(NO_POWER.to_owned()) },
-            ..supported()
+            ..granted(self.grants(), has_power)
         }
     }
 

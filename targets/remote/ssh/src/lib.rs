@@ -32,7 +32,7 @@ mod settings;
 #[cfg(feature = "ssh")]
 mod transport;
 
-pub use deployment::supported;
+pub use deployment::{granted, supported};
 pub use nodes::agent::serve as serve_host;
 pub use nodes::agent::serve_with_policy;
 pub use nodes::agent::{is_agent_running, serve_container};

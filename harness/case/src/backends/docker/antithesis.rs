@@ -5,12 +5,12 @@
 //!                                                                   tribunal.toml had said it
 //! ```
 //!
-//! A project that runs already is used as it is, and left so. Otherwise it is started for this run,
-//! under a name of its own, so that it begins with fresh volumes and can be removed with them.
-//! A second Compose file then tells its services where to write their assertions.
+//! The project is started for this run as a private copy, whose services are told where to write
+//! their assertions. With `--running-project`, the running one is used as it is, and left so.
 
 pub use super::project::Project;
 
+use super::compose_file::DEFAULT_NAMES;
 use super::storage::SharedMounts;
 use harness_config::exit::Failure;
 use harness_config::terminal::output::tell;
@@ -24,10 +24,6 @@ use targets_docker::commands::{self, FOLDER};
 use targets_docker::engine::Engine;
 use targets_docker::{Prepared, compose};
 
-/// How Compose's file may be called, the usual name first.
-const FILES: [&str; 4] =
-    ["docker-compose.yaml", "docker-compose.yml", "compose.yaml", "compose.yml"];
-
 /// How many commands run at once, unless the command line says something else. Each is a program,
 /// and most ask the system as fast as they can.
 const CLIENTS: u32 = 4;
@@ -38,7 +34,7 @@ const COMMAND_MAX: &str = "120s";
 /// The compose file of such a folder, or the file itself.
 fn file(given: &Path) -> Result<PathBuf, Failure> {
     let found = match given.is_dir() {
-        true => FILES.iter().map(|name| given.join(name)).find(|file| file.is_file()),
+        true => DEFAULT_NAMES.iter().map(|name| given.join(name)).find(|file| file.is_file()),
         false => Some(given.to_owned()).filter(|file| file.is_file()),
     };
     let whole = found.and_then(|file| std::path::absolute(file).ok());
@@ -46,7 +42,7 @@ fn file(given: &Path) -> Result<PathBuf, Failure> {
         Failure::Usage(format!(
             "--antithesis {}: expected a directory that contains a {}",
             given.display(),
-            FILES[0]
+            DEFAULT_NAMES[0]
         ))
     })
 }
@@ -105,7 +101,8 @@ pub fn load(given: &Path) -> Result<SystemConfig, Failure> {
             "compose": file.file_name().map(|name| name.to_string_lossy()),
             "services": nodes,
         },
-        "client": { "commands": all },
+        // Whoever gives --running-project for such a directory asks for exactly these commands.
+        "client": { "commands": all, "safe": true },
         "test": {
             "on": "docker",
             "clients": CLIENTS,
@@ -124,7 +121,7 @@ impl Project {
     /// started for it.
     #[doc(hidden)]
     pub fn start_for(spec: &CaseSpec) -> Result<Option<Self>, Failure> {
-        if !spec.antithesis || Prepared::for_us().is_some() {
+        if !spec.antithesis || spec.running_project || Prepared::for_us().is_some() {
             return Ok(None);
         }
         if spec.target == system_file::FILE_NAME {
@@ -134,12 +131,6 @@ impl Project {
         }
         // The engine has to be able to mount the store in any case.
         let file = file(Path::new(&spec.target))?;
-        Self::start_unless_running(&file, &spec.store, &[], false, &SharedMounts::default())
-    }
-
-    /// Starts the project of this folder, unless it runs already.
-    pub fn start(given: &Path) -> Result<Option<Self>, Failure> {
-        let (file, scratch) = (file(given)?, std::env::temp_dir());
-        Self::start_unless_running(&file, &scratch, &[], false, &SharedMounts::default())
+        Self::start(&file, &spec.store, &[], false, &SharedMounts::default()).map(Some)
     }
 }

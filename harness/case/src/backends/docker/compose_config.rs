@@ -1,10 +1,11 @@
 //! What the output of `compose config` says about the nodes of a project, without any container.
 
+use super::private::{dependencies, entries, items, networks_of, remove};
 use harness_config::exit::Failure;
+use serde_json::Value;
 use std::collections::BTreeSet;
 use std::path::Path;
 use targets_core::user_input::unknown_name;
-use yaml_rust2::Yaml;
 
 /// Why a project cannot be started with these nodes.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
@@ -20,10 +21,10 @@ pub(super) enum ProjectError {
     #[error("{0} do not share an IPv4 bridge network; attach them to one")]
     NoSharedNetwork(String),
     #[error(
-        "the project writes to the volume {0}, which exists outside of this run\n\
-         remove `name` and `external` from the volume, or start the project yourself"
+        "the project uses the {kind} {name}, which exists outside of this run\n\
+         to let runs use and change it, list {name:?} in `shared` under [mounts] in the system file"
     )]
-    ForeignVolume(String),
+    Outside { kind: &'static str, name: String },
     #[error(
         "the project writes to the volume {0}, whose `driver_opts` name storage that cannot be \
          copied\nremove them; to let runs change that storage, list the volume in `shared` under \
@@ -55,14 +56,17 @@ pub(super) fn service_of<'a>(
     })
 }
 
-/// Refuses what a run would refuse once it has created the containers.
-pub(super) fn check(config: &Yaml, nodes: &[String]) -> Result<(), ProjectError> {
+pub(super) fn replica_count(service: &Value) -> i64 {
+    service["deploy"]["replicas"].as_i64().or(service["scale"].as_i64()).unwrap_or(1)
+}
+
+/// Refuses nodes that are not distinct containers on one network.
+pub(super) fn check_nodes(config: &Value, nodes: &[String]) -> Result<(), ProjectError> {
     let (services, mut containers) = (keys(&config["services"]), BTreeSet::new());
     let definition = |service: &str| &config["services"][service];
     for node in nodes {
         let service = service_of(node, &services)?;
-        let replicas = [&definition(service)["deploy"]["replicas"], &definition(service)["scale"]];
-        let count = replicas.into_iter().find_map(Yaml::as_i64).unwrap_or(1);
+        let count = replica_count(definition(service));
         let number = node.get(service.len() + 1..).and_then(|it| it.parse::<i64>().ok());
         if number.map_or(count != 1, |number| !(1..=count).contains(&number)) {
             return Err(ProjectError::Replica {
@@ -77,96 +81,93 @@ pub(super) fn check(config: &Yaml, nodes: &[String]) -> Result<(), ProjectError>
     }
     let networks =
         containers.iter().map(|(service, _)| bridge_networks(config, definition(service)));
-    if networks.reduce(|one, other| &one & &other).is_some_and(|shared| shared.is_empty()) {
-        return Err(ProjectError::NoSharedNetwork(nodes.join(", ")));
+    match networks.reduce(|one, other| &one & &other).is_some_and(|shared| shared.is_empty()) {
+        true => Err(ProjectError::NoSharedNetwork(nodes.join(", "))),
+        false => Ok(()),
     }
-    let is_started = |service: &&String| {
-        is_enabled(config, service, "") || containers.iter().any(|it| it.0 == *service)
-    };
-    let mounts =
-        services.iter().filter(is_started).filter_map(|it| definition(it)["volumes"].as_vec());
-    let is_external = |name: &&str| {
-        !matches!(config["volumes"][*name]["external"], Yaml::BadValue | Yaml::Boolean(false))
-    };
-    match mounts.flatten().filter_map(writable_source).find(is_external) {
-        Some(volume) => Err(ProjectError::ForeignVolume(volume.to_owned())),
-        None => Ok(()),
+}
+
+/// Leaves the services that a run starts: those of the active profiles, the nodes, and all that they
+/// depend on.
+pub(super) fn retain_started(config: &mut Value, nodes: &[String], active_profiles: &str) {
+    let all = keys(&config["services"]);
+    let enabled = all.iter().filter(|service| is_enabled(config, service, active_profiles));
+    let of_nodes = nodes.iter().filter_map(|node| service_of(node, &all).ok());
+    let (mut pending, mut started) =
+        (Vec::from_iter(enabled.chain(of_nodes).cloned()), BTreeSet::new());
+    while let Some(service) = pending.pop() {
+        if started.insert(service.clone()) {
+            pending.extend(dependencies(&config["services"][&service]));
+        }
+    }
+    if let Some(services) = config["services"].as_object_mut() {
+        services.retain(|name, service| {
+            remove(service, "profiles");
+            started.contains(name)
+        });
     }
 }
 
 /// Whether Compose starts a service unasked, given the active profiles with commas between them.
-pub(super) fn is_enabled(config: &Yaml, service: &str, active: &str) -> bool {
-    let is_active = |profile: &Yaml| active.split(',').any(|it| profile.as_str() == Some(it));
-    let profiles = config["services"][service]["profiles"].as_vec();
+pub(super) fn is_enabled(config: &Value, service: &str, active: &str) -> bool {
+    let is_active = |profile: &Value| active.split(',').any(|it| it == "*" || *profile == it);
+    let profiles = config["services"][service]["profiles"].as_array();
     profiles.is_none_or(|profiles| profiles.is_empty() || profiles.iter().any(is_active))
 }
 
-pub(super) fn keys(map: &Yaml) -> Vec<String> {
-    let entries = map.as_hash().into_iter().flatten();
-    entries.filter_map(|(key, _)| key.as_str().map(str::to_owned)).collect()
+pub(super) fn keys(table: &Value) -> Vec<String> {
+    entries(table).map(|(key, _)| key.clone()).collect()
 }
 
-pub(super) fn bridge_networks(config: &Yaml, service: &Yaml) -> BTreeSet<String> {
-    let names = match (service["network_mode"].as_str(), keys(&service["networks"])) {
-        (Some(mode), _) if ["host", "none"].contains(&mode) || mode.contains(':') => Vec::new(),
-        (Some(network), _) => vec![network.to_owned()],
-        (None, names) if names.is_empty() => vec!["default".to_owned()],
-        (None, names) => names,
+pub(super) fn bridge_networks(config: &Value, service: &Value) -> BTreeSet<String> {
+    let names = match service["network_mode"].as_str() {
+        Some(mode) if ["host", "none"].contains(&mode) || mode.contains(':') => Vec::new(),
+        Some(network) => vec![network.to_owned()],
+        None => networks_of(service),
     };
     let engine_name = |name: &String| {
-        let network = &config["networks"][name.as_str()];
+        let network = &config["networks"][name];
         let is_bridge = network["driver"].as_str().is_none_or(|driver| driver == "bridge");
         is_bridge.then(|| network["name"].as_str().unwrap_or(name).to_owned())
     };
     names.iter().filter_map(engine_name).collect()
 }
 
-/// Whether one of these services, or one that they depend on, can write to a volume.
-pub(super) fn writes_to(config: &Yaml, services: &[String], volume: &str) -> bool {
-    let (mut pending, mut seen) = (services.to_vec(), BTreeSet::new());
-    while let Some(name) = pending.pop() {
-        let service = &config["services"][name.as_str()];
-        let mounts = service["volumes"].as_vec().into_iter().flatten();
-        if mounts.filter_map(writable_source).any(|source| source == volume) {
-            return true;
-        }
-        if seen.insert(name) {
-            pending.extend(keys(&service["depends_on"]));
-        }
-    }
-    false
+/// Whether any service can write to a volume.
+pub(super) fn writes_to(config: &Value, volume: &str) -> bool {
+    let mounts = entries(&config["services"]).flat_map(|(_, service)| items(&service["volumes"]));
+    mounts.filter_map(writable_source).any(|source| source == volume)
 }
 
 /// Compose 1 prints a mount as `SOURCE:TARGET:OPTIONS`, later versions as a table.
-fn writable_source(mount: &Yaml) -> Option<&str> {
+pub(super) fn writable_source(mount: &Value) -> Option<&str> {
     match mount.as_str().and_then(|short| short.split_once(':')) {
         Some((source, rest)) => rest.split([':', ',']).all(|it| it != "ro").then_some(source),
-        None => mount["source"].as_str().filter(|_| mount["read_only"].as_bool() != Some(true)),
+        None => mount["source"].as_str().filter(|_| mount["read_only"] != true),
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use super::check;
-    use yaml_rust2::YamlLoader;
+    use super::{check_nodes, keys, retain_started};
 
     const CONFIG: &str = "
 services:
-  db: { deploy: { replicas: 2 }, volumes: ['own:/a:rw', 'real:/b:ro'] }
-  api: { volumes: [{ source: real, read_only: true }] }
-  host: { network_mode: host }
-  apart: { networks: { back: null } }
-  short: { profiles: [x], volumes: ['real:/a:rw'] }
-  long: { profiles: [x], volumes: [{ source: real }] }
-volumes: { own: {}, real: { external: true } }
+  db: { deploy: { replicas: 2 } }
+  api: {}
+  host: { network_mode: host, profiles: [x] }
+  apart: { networks: { back: null }, profiles: [y], depends_on: { helper: {} } }
+  helper: { profiles: [z] }
 ";
 
+    fn words(text: &str) -> Vec<String> {
+        text.split(' ').map(String::from).collect()
+    }
+
     #[test]
-    fn nodes_are_distinct_containers_on_one_network_without_foreign_data() {
-        let config = &YamlLoader::load_from_str(CONFIG).unwrap()[0];
-        let check =
-            |nodes: &str| check(config, &nodes.split(' ').map(String::from).collect::<Vec<_>>());
-        assert_eq!(check("db-1 db-2 api"), Ok(()));
+    fn nodes_are_distinct_containers_on_one_network() {
+        let config = crate::yaml::to_json(CONFIG).unwrap();
+        assert_eq!(check_nodes(&config, &words("db-1 db-2 api")), Ok(()));
         for (nodes, reason) in [
             ("bd-1", "unknown service"),
             ("api-x", "unknown service"),
@@ -175,11 +176,16 @@ volumes: { own: {}, real: { external: true } }
             ("api api-1", "listed twice"),
             ("host", "do not share"),
             ("api apart", "do not share"),
-            ("short", "the volume real"),
-            ("long", "the volume real"),
         ] {
-            let error = check(nodes).unwrap_err().to_string();
+            let error = check_nodes(&config, &words(nodes)).unwrap_err().to_string();
             assert!(error.contains(reason), "{nodes}: {error}");
         }
+    }
+
+    #[test]
+    fn a_node_of_an_inactive_profile_starts_with_its_dependencies() {
+        let mut config = crate::yaml::to_json(CONFIG).unwrap();
+        retain_started(&mut config, &words("apart"), "");
+        assert_eq!(keys(&config["services"]), words("apart api db helper"));
     }
 }

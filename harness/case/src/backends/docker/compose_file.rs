@@ -1,18 +1,25 @@
 //! Reads a Compose file through `compose config`, which resolves its variables, merges, `extends`,
 //! includes and override file. Nothing is created.
 
-use super::compose_config::{bridge_networks, is_enabled, keys, service_of};
-use crate::yaml::check_size;
+use super::compose_config::{bridge_networks, is_enabled, keys, replica_count, service_of};
+use super::private::{entries, items};
+use super::variables::{directory_that_lists, setting};
+use crate::yaml::{self, check_size};
 use harness_config::exit::Failure;
 use harness_config::terminal::screen::harmless_sentence;
+use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::time::Duration;
 use targets_core::user_input::read_settings_file;
-use yaml_rust2::{Yaml, YamlLoader};
 
 const ANSWERS_WITHIN: Duration = Duration::from_secs(60);
+/// The name of a project that is only read.
+pub(super) const UNSTARTED: &str = "tribunal-dry-run";
+/// The files that Compose finds by itself.
+pub(super) const DEFAULT_NAMES: [&str; 4] =
+    ["docker-compose.yaml", "docker-compose.yml", "compose.yaml", "compose.yml"];
 const SERVICES_MAX: usize = 1000;
 
 /// A service that keeps running after `compose up`.
@@ -39,7 +46,7 @@ pub fn services(file: &Path) -> Result<Vec<ComposeService>, Failure> {
     let program = program().ok_or_else(|| {
         Failure::SetUp(format!("reading {} needs Compose: install docker-compose", file.display()))
     })?;
-    let (config, profiles) = (read_config(&program, file, &[])?, active_profiles(file));
+    let (config, profiles) = (read_config(&program, file, UNSTARTED, &[])?, active_profiles(file));
     let names = keys(&config["services"]);
     let definition = |name: &str| &config["services"][name];
     let jobs = BTreeSet::from_iter(names.iter().flat_map(|name| {
@@ -51,23 +58,18 @@ pub fn services(file: &Path) -> Result<Vec<ComposeService>, Failure> {
     }));
     let service = |name: &String| {
         let service = definition(name);
-        let ports = |key: &'static str| {
-            service[key].as_vec().into_iter().flatten().filter_map(container_port)
-        };
-        let variables = service["environment"].as_hash().into_iter().flatten();
+        let ports = |key: &'static str| items(&service[key]).filter_map(container_port);
+        let variables = entries(&service["environment"]);
         ComposeService {
             name: name.clone(),
             image: text_of(&service["image"]),
-            is_built: !service["build"].is_badvalue(),
-            count: service["deploy"]["replicas"]
-                .as_i64()
-                .or(service["scale"].as_i64())
-                .unwrap_or(1),
+            is_built: !service["build"].is_null(),
+            count: replica_count(service),
             ports: ports("ports").chain(ports("expose")).collect(),
             is_published: ports("ports").next().is_some(),
             depends_on: keys(&service["depends_on"]),
             networks: bridge_networks(&config, service),
-            environment: variables.map(|(name, value)| (text_of(name), text_of(value))).collect(),
+            environment: variables.map(|(name, value)| (name.clone(), text_of(value))).collect(),
             commands: [
                 &service["entrypoint"],
                 &service["command"],
@@ -76,7 +78,7 @@ pub fn services(file: &Path) -> Result<Vec<ComposeService>, Failure> {
             .map(text_of)
             .join(" "),
             is_restarted: match &service["deploy"]["restart_policy"] {
-                policy @ Yaml::Hash(_) => policy["condition"].as_str() != Some("none"),
+                policy @ Value::Object(_) => policy["condition"].as_str() != Some("none"),
                 _ => service["restart"].as_str().is_some_and(|it| it != "no"),
             },
         }
@@ -86,20 +88,20 @@ pub fn services(file: &Path) -> Result<Vec<ComposeService>, Failure> {
     Ok(running.map(service).filter(|it| it.count > 0).collect())
 }
 
-fn text_of(value: &Yaml) -> String {
+fn text_of(value: &Value) -> String {
     match value {
-        Yaml::String(text) => text.clone(),
-        Yaml::Integer(number) => number.to_string(),
-        Yaml::Array(words) => Vec::from_iter(words.iter().map(text_of)).join(" "),
+        Value::String(text) => text.clone(),
+        Value::Number(number) => number.to_string(),
+        Value::Array(words) => Vec::from_iter(words.iter().map(text_of)).join(" "),
         _ => String::new(),
     }
 }
 
 /// Of `8080`, `"127.0.0.1:80:8080/tcp"` or `{ target: 8080 }`; the first one of a range.
-fn container_port(entry: &Yaml) -> Option<u16> {
+fn container_port(entry: &Value) -> Option<u16> {
     match entry {
-        Yaml::Hash(_) if entry["protocol"].as_str() == Some("udp") => None,
-        Yaml::Hash(_) => container_port(&entry["target"]),
+        Value::Object(_) if entry["protocol"].as_str() == Some("udp") => None,
+        Value::Object(_) => container_port(&entry["target"]),
         _ if text_of(entry).ends_with("/udp") => None,
         _ => text_of(entry).rsplit(':').next()?.split(['-', '/']).next()?.parse().ok(),
     }
@@ -116,18 +118,25 @@ pub(super) fn check_file(file: &Path) -> Result<(), Failure> {
 pub(super) fn read_config(
     program: &[&str],
     file: &Path,
+    project: &str,
     nodes: &[String],
-) -> Result<Yaml, Failure> {
+) -> Result<Value, Failure> {
     let invalid = |why: &dyn std::fmt::Display| {
         let why = harmless_sentence(&why.to_string().trim().replace('\n', " "));
         Failure::SetUp(format!("{}: `{} config` failed: {why}", file.display(), program.join(" ")))
     };
     let run = |arguments: &[&str]| {
         let mut command = tokio::process::Command::new(program[0]);
-        command.args(&program[1..]).args(["-p", "tribunal-dry-run", "-f"]).arg(file);
-        if let Some(overrides) = override_of(file) {
-            command.arg("-f").arg(overrides);
-        }
+        command.args(&program[1..]).args(["-p", project]);
+        match directory_that_finds(file) {
+            Some(directory) => command.current_dir(directory),
+            None => command.args(
+                [file.to_owned()]
+                    .into_iter()
+                    .chain(override_of(file))
+                    .flat_map(|it| ["-f".into(), it]),
+            ),
+        };
         command.args(arguments).stdin(Stdio::null()).kill_on_drop(true);
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
         let output = runtime
@@ -146,9 +155,7 @@ pub(super) fn read_config(
     let resolve = |profiles: &[&str]| {
         let flags = profiles.iter().flat_map(|profile| ["--profile", profile]);
         let text = run(&flags.chain(["config"]).collect::<Vec<_>>())?;
-        check_size(&text).map_err(|error| invalid(&error))?;
-        let documents = YamlLoader::load_from_str(&text).map_err(|error| invalid(&error));
-        let config = documents?.pop().ok_or_else(|| invalid(&"it printed nothing"))?;
+        let config = yaml::to_json(&text).map_err(|error| invalid(&error))?;
         match keys(&config["services"]).len() > SERVICES_MAX {
             true => Err(Failure::Usage(format!(
                 "{}: it has more than {SERVICES_MAX} services",
@@ -157,7 +164,7 @@ pub(super) fn read_config(
             false => Ok(config),
         }
     };
-    let has_nodes = |config: &Yaml| {
+    let has_nodes = |config: &Value| {
         let services = keys(&config["services"]);
         nodes.iter().all(|node| service_of(node, &services).is_ok())
     };
@@ -176,19 +183,26 @@ pub(super) fn read_config(
 
 /// `COMPOSE_PROFILES`, from the environment or the project's `.env`.
 pub(super) fn active_profiles(file: &Path) -> String {
-    std::env::var("COMPOSE_PROFILES").unwrap_or_else(|_| {
-        let file = std::fs::read_to_string(file.with_file_name(".env")).unwrap_or_default();
-        let mut lines = file.lines().rev().map(|line| line.trim_start_matches("export "));
-        let value = lines.find_map(|line| line.strip_prefix("COMPOSE_PROFILES="));
-        value.unwrap_or_default().trim_matches(['"', '\'', ' ']).to_owned()
+    let directory = directory_that_lists(file).unwrap_or_else(|| file.with_file_name("."));
+    setting(&directory, "COMPOSE_PROFILES").unwrap_or_default()
+}
+
+/// Where Compose finds this file by itself, and with it those that belong to it. Given `-f`, it
+/// would leave out the override file and the rest of `COMPOSE_FILE`.
+fn directory_that_finds(file: &Path) -> Option<PathBuf> {
+    directory_that_lists(file).or_else(|| {
+        let directory = std::path::absolute(file).ok()?.parent()?.to_owned();
+        let mut present = DEFAULT_NAMES.into_iter().filter(|name| directory.join(name).exists());
+        let is_only_one =
+            present.next().is_some_and(|it| file.ends_with(it)) && present.next().is_none();
+        (is_only_one && setting(&directory, "COMPOSE_FILE").is_none()).then_some(directory)
     })
 }
 
-/// The file that Compose would add to one with a default name, if it were not given `-f`.
-pub(super) fn override_of(file: &Path) -> Option<PathBuf> {
-    let stem =
-        file.file_stem()?.to_str().filter(|it| ["compose", "docker-compose"].contains(it))?;
-    let candidates = ["yml", "yaml"].map(|it| file.with_file_name(format!("{stem}.override.{it}")));
+/// The override of a file that has a default name, in a directory with several such files.
+fn override_of(file: &Path) -> Option<PathBuf> {
+    DEFAULT_NAMES.iter().find(|name| file.ends_with(name))?;
+    let candidates = ["override.yml", "override.yaml"].map(|it| file.with_extension(it));
     candidates.into_iter().find(|candidate| candidate.is_file())
 }
 

@@ -1,7 +1,7 @@
 //! Compose projects that a search keeps from one run to the next.
 //!
-//! A kept project has its networks, its built images, and what Compose has said about its services,
-//! so a run starts it with one call of Compose. Its containers and volumes are new for each run:
+//! A kept project has its networks, its built images, and what the engine has said about its
+//! services, so a run needs neither a build nor an inspection. Its containers and volumes are new for each run:
 //! the engine creates a container much sooner than it can tell whether one has been written to.
 //!
 //! Each project has a slot, which is a file that one run at a time locks. Projects carry the tag of
@@ -16,6 +16,7 @@ use std::fs::{self, File, TryLockError};
 use std::io;
 use std::os::unix::fs::{FileExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
+use targets_docker::addresses::Translation;
 use targets_docker::engine::Engine;
 use targets_docker::project;
 
@@ -77,10 +78,12 @@ pub(super) struct KeptProject {
 /// What a run has to know about a project before it starts it.
 #[derive(Debug, Serialize, Deserialize)]
 pub(super) struct ProjectLayout {
-    /// A hash of the files and the nodes that it was derived from.
+    /// A hash of the configuration and the nodes that it was derived from.
     pub(super) fingerprint: u64,
-    /// The services to start.
-    pub(super) services: Vec<String>,
+    /// Its fixed subnets, each with the one that its network has.
+    pub(super) subnets: Translation,
+    /// The files of read-only mounts that name an address which has moved.
+    pub(super) translated_files: Vec<PathBuf>,
     pub(super) containers: Vec<ContainerLayout>,
     pub(super) volumes: Vec<BackedVolume>,
 }

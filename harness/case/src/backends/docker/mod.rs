@@ -8,10 +8,14 @@ pub(super) mod kept_projects;
 mod mount_plan;
 mod overlay;
 mod owner;
+mod ports;
 mod preview;
+mod private;
 mod project;
 mod requirements;
 mod storage;
+mod subnets;
+mod variables;
 
 use super::{Backend, Launch, LeftOver, Preparation, Site};
 use harness_config::CaseSpec;
@@ -38,7 +42,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 use targets::external::SystemFile;
 use targets_core::environment::Capabilities;
-use targets_core::threads;
+use targets_core::{secrets, threads};
 use targets_docker::compose::{self, ComposeError};
 use targets_docker::engine::{Engine, EngineError};
 use targets_docker::outer::{Controller, Ended, Errand};
@@ -88,11 +92,12 @@ impl Backend for Docker {
 
     fn preview_services(
         &self,
+        system: SystemUnderTest,
         spec: &CaseSpec,
         warnings: &mut reports::Warnings,
     ) -> Result<Option<String>, Failure> {
         let Some(file) = &spec.compose else { return Ok(None) };
-        preview::of_project(file, &spec.services, warnings)
+        preview::of_project(file, system, spec, warnings)
     }
 
     fn uses_images(&self) -> bool {
@@ -125,6 +130,7 @@ impl Backend for Docker {
 
 /// This process is the controller, in a container of its own.
 fn inside(prepared: Prepared) -> Preparation {
+    secrets::register_literals(prepared.secrets.clone());
     let abandoned = watch_input(prepared.tag.clone());
     let prepared: &'static Prepared = Box::leak(Box::new(prepared));
     let (name, deployment): (_, Arc<dyn Deployment>) = match &prepared.services {
@@ -209,17 +215,28 @@ fn give_away(path: &Path, owner: (u32, u32)) {
 fn outside(launch: &Launch<'_>) -> ExitCode {
     let Launch { spec, run, system, needs_disks, .. } = launch;
     // Removed after the controller, which is in its network.
-    let mut _project = None;
+    let mut project = None;
+    let mut lost_output = None;
     let ended = errand(launch).and_then(|mut errand| {
         let starting = Activity::begin(spec.progress, "starting the containers");
         let engine = Engine::find().map_err(|error| set_up(&error))?;
         sweep_left_overs(&engine);
         if let CaseSpec { compose: Some(file), services: names, .. } = spec {
-            let shared = storage::SharedMounts::of(*system);
-            _project =
-                Project::start_unless_running(file, &spec.store, names, *needs_disks, &shared)?;
-            let found = compose::find(&engine, file, names).map_err(|error| no_services(&error));
-            let mut services = found?;
+            // That of an Antithesis directory was started before its description could be read.
+            if !spec.running_project && !compose::has_selected_project() {
+                let shared = storage::SharedMounts::of(*system);
+                project = Some(Project::start(file, &spec.store, names, *needs_disks, &shared)?);
+            }
+            let mut services =
+                compose::find(&engine, file, names).map_err(|error| match (&project, &error) {
+                    (Some(project), ComposeError::Down { name, state, .. }) => {
+                        project.start_failure(&format!("the service {name} is {state}"), "")
+                    }
+                    _ => no_services(&error),
+                })?;
+            let containers = targets_docker::project::containers(&engine, &services.project);
+            errand.secrets =
+                variables::secrets_of_containers(file, &containers.map_err(|it| set_up(&it))?);
             services.port = system.port();
             errand.services = Some(services);
         }
@@ -234,6 +251,8 @@ fn outside(launch: &Launch<'_>) -> ExitCode {
         pass_on_signals(Arc::clone(&controller));
         drop(starting);
         let ended = controller.wait();
+        let lost = matches!(ended, Ended::Exited(_)).then(|| controller.lost_output()).flatten();
+        lost_output = lost.map(|error| format!("standard output cannot be written: {error}"));
         let _removing = Activity::begin(spec.progress, "removing the containers");
         let cleaned = controller.clean_up();
         Ok(match (ended, cleaned) {
@@ -249,14 +268,19 @@ fn outside(launch: &Launch<'_>) -> ExitCode {
     let recorded =
         format!("to check the recorded history: tribunal check {}", shell::path(run.path()));
     let cut_short = |why: &str, is_clean: bool| {
-        tell(&format!(
-            "tribunal: {why}; the run's nodes and faults were removed with it\n{recorded}"
-        ));
-        let ending = if is_clean { Ending::Interrupted } else { Ending::FaultsRemain };
-        ExitCode::from(ending.code())
+        let text = format!("{why}; the run's nodes and faults were removed with it\n{recorded}");
+        let code = conclude(Err(Failure::ControlLost(text)));
+        if is_clean { code } else { ExitCode::from(Ending::FaultsRemain.code()) }
     };
     match ended {
-        Ok((Ended::Exited(137), is_clean)) => cut_short("the controller was killed", is_clean),
+        // SIGHUP, SIGINT or SIGTERM has reached it before it could hold them back.
+        Ok((Ended::Exited(129 | 130 | 143), true)) => {
+            run.remove_if_unused();
+            conclude(Err(Failure::Interrupted))
+        }
+        Ok((Ended::Exited(code @ 129..), is_clean)) => {
+            cut_short(&format!("the controller was terminated by signal {}", code - 128), is_clean)
+        }
         Ok((Ended::NetworkLost, is_clean)) => {
             cut_short("one of the run's network containers was killed", is_clean)
         }
@@ -265,6 +289,9 @@ fn outside(launch: &Launch<'_>) -> ExitCode {
              run `tribunal heal` to clean up\n{recorded}"
         )))),
         Ok((Ended::Exited(0 | 2 | 13), false)) => ExitCode::from(Ending::FaultsRemain.code()),
+        Ok((Ended::Exited(0 | 2), _)) if let Some(why) = lost_output => {
+            conclude(Err(Failure::ControlLost(why)))
+        }
         Ok((Ended::Exited(code), _)) => ExitCode::from(code),
         Err(failure) => {
             run.remove_if_unused();
@@ -305,7 +332,7 @@ fn errand(launch: &Launch<'_>) -> Result<Errand, Failure> {
     let owner = (getuid().as_raw(), getgid().as_raw());
     let (nodes, services, tag) = (spec.nodes, None, owner::tag(tag));
     let own = container_needs(system)?;
-    Ok(Errand { nodes, services, own, tag, run, store, owner, words })
+    Ok(Errand { nodes, services, own, tag, run, store, owner, words, secrets: Vec::new() })
 }
 
 /// Hands signals to the controller, which is not in this process's group.

@@ -93,7 +93,7 @@ impl MountPlan {
     }
 }
 
-fn is_kernel_interface(path: &Path) -> bool {
+pub(super) fn is_kernel_interface(path: &Path) -> bool {
     ["/dev", "/proc", "/sys"].iter().any(|it| path.starts_with(it)) && !path.starts_with("/dev/shm")
 }
 

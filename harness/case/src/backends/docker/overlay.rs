@@ -1,9 +1,11 @@
-//! A second Compose file for a project that a run starts. It gives every service a directory for
-//! its assertions and the copies of its bind mounts, and nodes whose disks can fail a gate.
+//! What a run adds to the configuration of a project that it starts: for every container a
+//! directory for its assertions and the copies of its bind mounts, and a gate for nodes whose disks
+//! can fail.
 
 use super::mount_plan::{Bind, MountPlan};
+use super::private::{entries, entries_mut, items, set_variable};
 use serde::{Deserialize, Serialize};
-use serde_json::{Map, Value, json};
+use serde_json::{Value, json};
 use std::fs::{self, DirBuilder, Permissions};
 use std::io;
 use std::os::unix::fs::{DirBuilderExt, PermissionsExt};
@@ -66,60 +68,43 @@ pub(super) fn real_path(path: &Path) -> PathBuf {
     path.ancestors().find_map(resolve).unwrap_or_else(|| path.to_owned())
 }
 
-/// The file and the directories. Dropped, it removes them.
+/// The configuration and the directories that it mounts. Dropped, it removes them.
 #[derive(Debug)]
 pub(super) struct Overlay {
     root: PathBuf,
-    /// Compose 1 merges only files of the same version.
-    version: String,
-    services: Map<String, Value>,
-    volumes: Map<String, Value>,
+    /// It has the values of variables, which may be secrets, so it is in no file of the store.
+    pub(super) config: Value,
 }
 
 impl Overlay {
-    /// Creates an empty one below `parent`, for the Compose file `base`.
-    pub(super) fn create(parent: &Path, base: &Path) -> io::Result<Self> {
-        let base = fs::read_to_string(base)?;
-        let version = base.lines().find(|line| line.starts_with("version:")).unwrap_or_default();
+    /// Creates an empty one below `parent`.
+    pub(super) fn create(parent: &Path) -> io::Result<Self> {
         fs::create_dir_all(parent)?;
         let now = jiff::Timestamp::now().as_microsecond();
         let name = format!(".assertions-{}-{now}", std::process::id());
         let root = fs::canonicalize(parent)?.join(name);
         DirBuilder::new().mode(0o700).create(&root)?;
-        Ok(Self { root, version: version.to_owned(), services: Map::new(), volumes: Map::new() })
-    }
-
-    /// Its file, once it has something to say.
-    pub(super) fn file(&self) -> Option<PathBuf> {
-        (!self.services.is_empty()).then(|| self.scratch_file("overlay.yaml"))
+        Ok(Self { root, config: Value::Null })
     }
 
     pub(super) fn scratch_file(&self, name: &str) -> PathBuf {
         self.root.join(name)
     }
 
-    /// Writes another file, which only replaces these mounts of a service.
-    pub(super) fn write_probe(&self, service: &str, binds: &[Bind]) -> io::Result<PathBuf> {
-        let volumes = binds.iter().map(|it| escape(&format!("/probe:{}", it.target.display())));
-        let services = json!({ service: { "volumes": Vec::from_iter(volumes) } });
-        let file = self.scratch_file("probe.yaml");
-        fs::write(&file, format!("{}\nservices: {services}\n", self.version)).map(|()| file)
-    }
-
-    /// Gives these services their directories, and writes the file.
-    pub(super) fn add_services(&mut self, services: &[String]) -> io::Result<()> {
+    /// Begins with this configuration, and gives each of its services a directory.
+    pub(super) fn reset(&mut self, config: Value) -> io::Result<()> {
+        self.config = config;
         let mounted = self.directory("services", 0o755)?;
-        for service in services {
+        for service in Vec::from_iter(entries(&self.config["services"]).map(|it| it.0.clone())) {
             // Services run as any user; other users of this machine cannot enter `root`.
             self.directory(&format!("services/{service}"), 0o777)?;
-            let environment = variables(&format!("{MOUNT_POINT}/{service}"));
-            let environment = environment.map(|(name, value)| format!("{name}={value}"));
-            self.services
-                .insert(service.clone(), json!({ "environment": environment, "volumes": [] }));
+            for (name, value) in variables(&format!("{MOUNT_POINT}/{service}")) {
+                set_variable(&mut self.config["services"][&service]["environment"], name, &value);
+            }
             // `z` lets several containers use it under SELinux.
-            self.mount(service, &mounted, MOUNT_POINT, "z");
+            self.mount(&service, &mounted, MOUNT_POINT, "z");
         }
-        self.write()
+        Ok(())
     }
 
     /// Replaces the sources that have a copy. If this program runs in a container, the engine knows
@@ -139,19 +124,16 @@ impl Overlay {
         }
     }
 
-    /// Gives a volume another type, device and mount options, and a name of this project.
-    pub(super) fn replace_volume(&mut self, project: &str, volume: &str, mount: [&str; 3]) {
+    /// Gives a volume another type, device and mount options.
+    pub(super) fn replace_volume(&mut self, volume: &str, mount: [&str; 3]) {
         let [kind, device, options] = mount.map(escape);
-        let definition = json!({
-            "name": format!("{project}_{volume}"),
-            "driver_opts": { "type": kind, "device": device, "o": options },
-        });
-        self.volumes.insert(volume.to_owned(), definition);
+        self.config["volumes"][volume]["driver_opts"] =
+            json!({ "type": kind, "device": device, "o": options });
     }
 
     pub(super) fn label_services(&mut self, label: &str) {
-        for service in self.services.values_mut() {
-            service["labels"][label] = "true".into();
+        for (_, service) in entries_mut(&mut self.config["services"]) {
+            set_variable(&mut service["labels"], label, "true");
         }
     }
 
@@ -165,17 +147,11 @@ impl Overlay {
         self.mount(service, &directory, gate::DIRECTORY, "z");
         self.mount(service, &std::env::current_exe()?, gate::PROGRAM, "ro");
         let own = [gate::PROGRAM, gate::FLAG].into_iter().chain(disks.iter().map(String::as_str));
-        if let Some(entry) = self.services.get_mut(service) {
+        if let Some(entry) = self.config["services"].get_mut(service) {
             entry["entrypoint"] = own.chain(["--"]).map(escape).collect();
             entry["command"] = command.iter().map(|it| escape(it)).collect();
         }
         Ok(())
-    }
-
-    pub(super) fn write(&self) -> io::Result<()> {
-        let (services, volumes) = (json!(self.services), json!(self.volumes));
-        let text = format!("{}\nservices: {services}\nvolumes: {volumes}\n", self.version);
-        self.file().map_or(Ok(()), |file| fs::write(file, text))
     }
 
     fn directory(&self, name: &str, mode: u32) -> io::Result<PathBuf> {
@@ -190,12 +166,15 @@ impl Overlay {
     }
 
     fn mount_of_host(&mut self, service: &str, source: &Path, target: &str, options: &str) {
-        let volume = Value::from(escape(&format!("{}:{target}:{options}", source.display())));
-        let volumes = self.services.get_mut(service).and_then(|it| it["volumes"].as_array_mut());
-        // A service may have several containers.
-        if let Some(volumes) = volumes.filter(|volumes| !volumes.contains(&volume)) {
-            volumes.push(volume);
-        }
+        let volumes = &mut self.config["services"][service]["volumes"];
+        let has_other_target = |mount: &&Value| {
+            let short = mount.as_str().map(|it| it.split(':').nth(1).unwrap_or(it));
+            short
+                .or(mount["target"].as_str())
+                .is_none_or(|it| Path::new(it) != Path::new(&escape(target)))
+        };
+        let mount = escape(&format!("{}:{target}:{options}", source.display()));
+        *volumes = items(volumes).filter(has_other_target).cloned().chain([mount.into()]).collect();
     }
 }
 

@@ -1,33 +1,47 @@
-//! A Compose project that is started for one run, under a name of its own, so that it has fresh
-//! volumes and can be removed with them.
+//! A Compose project that is started for one run. Everything in it is private, so it disturbs no
+//! other project, and can be removed whole.
 //!
 //! ```text
-//!   create the containers --> look at them --> copy mounts --> overlay --> up --> health checks
+//!   resolve --> rename --> reserve subnets --> build --> inspect --> copy mounts --> up --> health
 //! ```
 //!
 //! What the engine says of the containers counts, not what the Compose file says. The runs of a
-//! search skip the first two steps if they get a [kept project](super::kept_projects).
+//! search skip the steps from the subnets to the inspection if they get a
+//! [kept project](super::kept_projects).
 
-use super::compose_config::{ProjectError, is_enabled, keys, service_of};
-use super::compose_file::{active_profiles, override_of, program, read_config};
+use super::compose_config::{check_nodes, keys, retain_started, service_of};
+use super::compose_file::{active_profiles, check_file, program, read_config};
 use super::kept_projects::{KeptProject, ProjectLayout, Slot};
-use super::mount_plan::MountPlan;
-use super::overlay::{ContainerLayout, Overlay};
-use super::owner;
+use super::overlay::{BackedVolume, ContainerLayout, Overlay};
+use super::private::{self, entries_mut};
 use super::storage::{self, SharedMounts};
+use super::{owner, ports, subnets, variables};
 use harness_config::exit::Failure;
 use harness_config::terminal::output::tell;
+use harness_config::terminal::screen::harmless_sentence;
 use harness_config::terminal::shell;
-use harness_store::log_excerpts::log_end;
 use nemesis::sweep;
-use std::fs::File;
+use nix::sys::signal::{Signal, killpg};
+use nix::unistd::Pid;
+use regex::{Captures, Regex};
+use serde_json::Value;
+use std::collections::BTreeMap;
+use std::fs::{self, File};
 use std::hash::{DefaultHasher, Hash, Hasher};
+use std::os::unix::fs::FileExt;
+use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
-use std::process::{Command, Stdio};
+use std::process::Command;
 use std::time::{Duration, Instant};
-use targets_docker::compose::{self, ComposeError};
+use targets_core::secrets;
+use targets_docker::addresses::Translation;
+use targets_docker::compose;
 use targets_docker::engine::Engine;
 use targets_docker::project;
+
+/// So much is shown of the end of Compose's output.
+const LAST_LINES: usize = 5;
+const LAST_BYTES: u64 = 16 << 10;
 
 /// How long health checks may take until they have said something.
 const HEALTHY_WITHIN: Duration = Duration::from_secs(120);
@@ -55,32 +69,46 @@ fn failed(error: impl std::fmt::Display) -> Failure {
 
 pub(super) fn not_installed(file: &Path) -> Failure {
     failed(format!(
-        "{} is not running, and Compose is not installed: install docker-compose-v2, or \
-         start the project yourself",
+        "{} needs Compose, which is not installed: install docker-compose-v2, or start the \
+         project yourself and give --running-project",
         file.display()
     ))
+}
+
+/// The configuration of the services that a run starts, and whether they use something outside of
+/// the project. It refuses what a run cannot start, and creates nothing.
+pub(super) fn resolve(
+    program: &[&str],
+    file: &Path,
+    name: &str,
+    nodes: &[String],
+    shared: &SharedMounts,
+) -> Result<(Value, bool), Failure> {
+    check_file(file)?;
+    secrets::register_inherited();
+    secrets::register_literals(variables::secrets_of_env_file(file));
+    let mut config = read_config(program, file, name, nodes)?;
+    check_nodes(&config, nodes).map_err(|it| it.in_file(file))?;
+    retain_started(&mut config, nodes, &active_profiles(file));
+    storage::backed_volumes(&config, shared).map_err(|it| it.in_file(file))?;
+    let uses_outside =
+        private::check_outside(&config, &shared.names).map_err(|it| it.in_file(file))?;
+    Ok((config, uses_outside))
 }
 
 impl Project {
     /// Starts the project of a file with these nodes, also those of inactive profiles. With
     /// `has_disks`, their volumes can fail. Its files are kept below `scratch`.
-    pub(super) fn start_unless_running(
+    pub(super) fn start(
         file: &Path,
         scratch: &Path,
         nodes: &[String],
         has_disks: bool,
         shared: &SharedMounts,
-    ) -> Result<Option<Self>, Failure> {
+    ) -> Result<Self, Failure> {
         let engine = Engine::find().map_err(failed)?;
-        match compose::running(&engine, file) {
-            Ok(running) if !running.is_empty() => return Ok(None),
-            Ok(_) | Err(ComposeError::NotUp { .. }) => {}
-            Err(error @ ComposeError::File { .. }) => {
-                return Err(Failure::Usage(format!("--compose {error}")));
-            }
-            Err(error) => return Err(failed(error)),
-        }
-        let overlay = Overlay::create(scratch, file).map_err(failed)?;
+        check_file(file)?;
+        let overlay = Overlay::create(scratch).map_err(failed)?;
         let (slot, kept) = Slot::claim().map_err(failed)?.unzip();
         let mut kept = match kept.flatten() {
             Some(kept) => kept,
@@ -90,150 +118,149 @@ impl Project {
         let (compose, name) = (kept.compose.clone(), kept.name.clone());
         let file = std::path::absolute(file).map_err(failed)?;
         let mut project = Self { engine, compose, file, name, overlay, slot };
-        tell(&format!("tribunal: starting {} for this run", project.file.display()));
+        let earlier_layout = kept.layout.take();
         if let Some(slot) = &project.slot {
             slot.store(&kept).map_err(failed)?;
             // The previous run may have been killed.
             project::remove_state(&project.engine, &project.name).map_err(failed)?;
         }
-        let fingerprint = fingerprint(&project.file, nodes, has_disks, shared);
-        let (layout, is_new) = match kept.layout.take().filter(|it| it.fingerprint == fingerprint) {
-            Some(layout) => (layout, false),
-            None => (project.inspect(nodes, has_disks, shared, fingerprint)?, true),
+        let program = Vec::from_iter(kept.compose.iter().map(String::as_str));
+        let (mut config, uses_outside) =
+            resolve(&program, &project.file, &kept.name, nodes, shared)?;
+        tell(&format!(
+            "tribunal: starting a private copy of {} for this run",
+            project.file.display()
+        ));
+        let fingerprint = fingerprint(&config, nodes, has_disks, shared);
+        let earlier_layout = earlier_layout.filter(|it| it.fingerprint == fingerprint);
+        let services = keys(&config["services"]);
+        let with_disks =
+            nodes.iter().filter_map(|node| service_of(node, &services).ok()).filter(|_| has_disks);
+        let with_disks = Vec::from_iter(with_disks.cloned());
+
+        let images = private::rename(&mut config, &project.name);
+        let subnets = match &earlier_layout {
+            Some(layout) => layout.subnets.clone(),
+            None => {
+                project::remove_networks(&project.engine, &project.name).map_err(failed)?;
+                subnets::reserve(&project.engine, &project.name, &config, shared)?
+            }
         };
+        let moved =
+            Translation(subnets.0.iter().copied().filter(|(old, new)| old != new).collect());
+        subnets::apply(&mut config, &moved);
+        let own_subnets = Vec::from_iter(subnets.0.iter().map(|(_, new)| *new));
+        let shares_port =
+            ports::make_private(&mut config, &own_subnets, &shared.names).map_err(failed)?;
+        let layout = match earlier_layout {
+            Some(layout) => layout,
+            None => {
+                project.build(config.clone(), &images)?;
+                let volumes = storage::backed_volumes(&config, shared)
+                    .map_err(|it| it.in_file(&project.file))?;
+                let containers = project.inspect(config.clone(), &volumes, &with_disks)?;
+                let translated_files = storage::files_to_translate(&containers, &moved);
+                ProjectLayout { fingerprint, subnets, translated_files, containers, volumes }
+            }
+        };
+
         let mut plan = storage::plan(&layout, shared, scratch);
-        storage::copy(&project.engine, &project.name, &mut plan)?;
-        project.write_overlay(&layout, &plan)?;
-        if is_new && !plan.sources.is_empty() {
-            project.confirm_copies(&layout, &plan)?;
+        storage::copy(&project.engine, &project.name, &mut plan, &moved)?;
+        project.overlay.reset(config).map_err(failed)?;
+        storage::redirect(&mut project.overlay, &layout, &plan, uses_outside || shares_port);
+        for container in &layout.containers {
+            project.overlay.add_gate(container).map_err(failed)?;
         }
-        project.up(&["--detach"], &layout.services)?;
+        project.compose(&["up", "--detach", "--no-build"])?;
         project.await_health()?;
         kept.layout = Some(layout);
         project.slot.iter().try_for_each(|slot| slot.store(&kept)).map_err(failed)?;
-        Ok(Some(project))
+        Ok(project)
+    }
+
+    /// Builds every image from the current sources. `images` has their new names by their old ones.
+    fn build(
+        &mut self,
+        mut config: Value,
+        images: &BTreeMap<String, String>,
+    ) -> Result<(), Failure> {
+        let word = Regex::new(r"(?im)(^\s*FROM\s+(?:--\S+\s+)*|--from=)(\S+)")
+            .expect("the pattern is valid");
+        let (mut bases, mut derived) = (Vec::new(), Vec::new());
+        for (name, service) in entries_mut(&mut config["services"]) {
+            let Some(build) = service.get_mut("build") else { continue };
+            let context = Path::new(build["context"].as_str().unwrap_or_default());
+            let dockerfile = context.join(build["dockerfile"].as_str().unwrap_or("Dockerfile"));
+            let original = fs::read_to_string(dockerfile).unwrap_or_default();
+            // Under its old name, an image that another service builds would be an old one.
+            let renamed = word.replace_all(&original, |found: &Captures<'_>| {
+                let private = images.get(&private::tagged(&found[2]));
+                format!("{}{}", &found[1], private.map_or(&found[2], String::as_str))
+            });
+            if renamed == original {
+                bases.push(name.clone());
+                continue;
+            }
+            let copy = self.overlay.scratch_file(&format!("{name}.Dockerfile"));
+            fs::write(&copy, renamed.as_bytes()).map_err(failed)?;
+            build["dockerfile"] = copy.to_string_lossy().into();
+            derived.push(name.clone());
+        }
+        self.overlay.config = config;
+        for services in [bases, derived].iter().filter(|it| !it.is_empty()) {
+            self.compose(&Vec::from_iter(
+                ["build"].into_iter().chain(services.iter().map(String::as_str)),
+            ))?;
+        }
+        Ok(())
     }
 
     /// Creates the containers without starting them, and looks at them.
     fn inspect(
         &mut self,
-        nodes: &[String],
-        has_disks: bool,
-        shared: &SharedMounts,
-        fingerprint: u64,
-    ) -> Result<ProjectLayout, Failure> {
-        let mut wanted = self.list(&["config", "--services"])?;
-        let program = Vec::from_iter(self.compose.iter().map(String::as_str));
-        let config = read_config(&program, &self.file, nodes)?;
-        let (all, active) = (keys(&config["services"]), active_profiles(&self.file));
-        let is_active = |service: &String| is_enabled(&config, service, &active);
-        // Compose 1 lists the services of inactive profiles too.
-        if !wanted.iter().all(is_active) && self.compose(&["version", "--short"])?.starts_with("1.")
-        {
-            wanted.retain(is_active);
+        mut config: Value,
+        volumes: &[BackedVolume],
+        with_disks: &[String],
+    ) -> Result<Vec<ContainerLayout>, Failure> {
+        // Compose 1 would wait for a job to complete, although it has only created it.
+        for (_, service) in entries_mut(&mut config["services"]) {
+            private::remove(service, "depends_on");
         }
-        let of_nodes = nodes.iter().map(|node| service_of(node, &all).cloned());
-        let of_nodes =
-            of_nodes.collect::<Result<Vec<_>, _>>().map_err(|it| it.in_file(&self.file))?;
-        wanted.extend(of_nodes.iter().cloned());
-        wanted.sort();
-        wanted.dedup();
-        let volumes = storage::backed_volumes(&config, &wanted, shared)
-            .map_err(|it| it.in_file(&self.file))?;
+        self.overlay.reset(config).map_err(failed)?;
         // Merely creating a container fills an empty volume with the files of its image.
         for volume in volumes.iter().filter(|it| it.bind.is_some()) {
-            self.overlay.replace_volume(&self.name, &volume.name, ["tmpfs", "tmpfs", "rw"]);
+            self.overlay.replace_volume(&volume.name, ["tmpfs", "tmpfs", "rw"]);
         }
-        self.overlay.add_services(&wanted).map_err(failed)?;
-        self.create(&wanted)?;
+        self.compose(&["up", "--no-start", "--no-build"])?;
         let created = project::containers(&self.engine, &self.name).map_err(failed)?;
         let containers = created.iter().map(|container| {
             let mut layout = ContainerLayout::of(container);
-            if has_disks && of_nodes.contains(&layout.service) {
+            if with_disks.iter().any(|it| it == compose::service_of(&container["Config"]).0) {
                 let id = container["Id"].as_str().unwrap_or_default();
                 layout.add_disks(&project::own_volumes(&self.engine, &created, id));
             }
             layout
         });
-        let mut containers = Vec::from_iter(containers);
-        if self.compose == ["docker-compose"] {
-            containers.iter_mut().try_for_each(|it| self.restore_trailing_slashes(it))?;
-        }
-        // Compose has added the dependencies that are in inactive profiles.
-        wanted.extend(containers.iter().map(|it| it.service.clone()));
-        wanted.sort();
-        wanted.dedup();
+        let containers = Vec::from_iter(containers);
         // If Compose replaced them, their anonymous volumes would outlive the project.
         project::remove_state(&self.engine, &self.name).map_err(failed)?;
-        Ok(ProjectLayout { fingerprint, services: wanted, containers, volumes })
+        Ok(containers)
     }
 
-    /// Compose 1 replaces a mount only if its target is spelled as in the user's files, and prints
-    /// it only in normal form. So this tries which spelling it accepts.
-    fn restore_trailing_slashes(&self, container: &mut ContainerLayout) -> Result<(), Failure> {
-        let is_accepted = |binds: &[_]| {
-            let file = self.overlay.write_probe(&container.service, binds).map_err(failed)?;
-            Ok::<_, Failure>(self.compose(&["-f", &file.to_string_lossy(), "config", "-q"]).is_ok())
+    /// The error of a project that has not started, with the last words of the container that has
+    /// failed first, or else with these.
+    pub(super) fn start_failure(&self, cause: &str, last_output: &str) -> Failure {
+        let containers = project::containers(&self.engine, &self.name).unwrap_or_default();
+        secrets::register_literals(variables::secrets_of_containers(&self.file, &containers));
+        let (cause, output) = match project::first_failure(&self.engine, &self.name) {
+            Ok(Some(it)) => (format!("the service {} {}", it.service, it.state), it.last_output),
+            _ => (cause.to_owned(), last_output.to_owned()),
         };
-        if !container.binds.is_empty() && !is_accepted(&container.binds)? {
-            for bind in &mut container.binds {
-                if !is_accepted(std::slice::from_ref(bind))? {
-                    bind.target.as_mut_os_string().push("/");
-                }
-            }
-        }
-        Ok(())
-    }
-
-    fn write_overlay(&mut self, layout: &ProjectLayout, plan: &MountPlan) -> Result<(), Failure> {
-        self.overlay.add_services(&layout.services).map_err(failed)?;
-        storage::redirect(&mut self.overlay, &self.name, layout, plan);
-        for container in &layout.containers {
-            self.overlay.add_gate(container).map_err(failed)?;
-        }
-        self.overlay.write().map_err(failed)
-    }
-
-    /// Versions of Compose merge files differently, so mounts are checked before a service runs.
-    fn confirm_copies(&self, layout: &ProjectLayout, plan: &MountPlan) -> Result<(), Failure> {
-        self.create(&layout.services)?;
-        let created = project::containers(&self.engine, &self.name).map_err(failed)?;
-        let binds = Vec::from_iter(created.iter().flat_map(|it| ContainerLayout::of(it).binds));
-        let mut originals = layout.containers.iter().flat_map(|it| &it.binds);
-        match originals
-            .find(|it| it.is_writable && plan.copy_of(&it.source).is_some() && binds.contains(it))
-        {
-            Some(bind) => Err(failed(format!(
-                "Compose did not replace the bind mount {} with its copy\n{}",
-                shell::path(&bind.source),
-                storage::REMEDY
-            ))),
-            None => Ok(()),
-        }
-    }
-
-    fn create(&self, services: &[String]) -> Result<(), Failure> {
-        // Compose 1 waits for a job to complete, or a service to be healthy, even if it has only
-        // created it.
-        let waits = |config: &str| {
-            ["service_completed_successfully", "service_healthy"]
-                .iter()
-                .any(|it| config.contains(it))
-        };
-        if self.compose == ["docker-compose"] && waits(&self.compose(&["config"])?) {
-            return services.chunks(1).try_for_each(|it| self.up(&["--no-start", "--no-deps"], it));
-        }
-        self.up(&["--no-start"], services)
-    }
-
-    /// Runs `compose up`, and refuses a project that would write to somebody's data.
-    fn up(&self, flags: &[&str], services: &[String]) -> Result<(), Failure> {
-        let words = ["up"].iter().chain(flags).copied().chain(services.iter().map(String::as_str));
-        self.compose(&Vec::from_iter(words))?;
-        match project::foreign_volumes(&self.engine, &self.name).map_err(failed)?.pop() {
-            Some(volume) => Err(ProjectError::ForeignVolume(volume).in_file(&self.file)),
-            None => Ok(()),
-        }
+        let lines = last_lines(&output);
+        let last = lines.last().map_or_default(|line| format!(": {line}"));
+        let earlier = lines.iter().filter(|_| lines.len() > 1).map(|line| format!("\n  | {line}"));
+        let file = shell::path(&self.file);
+        failed(format!("{file} did not start: {cause}{last}{}", String::from_iter(earlier)))
     }
 
     fn await_health(&self) -> Result<(), Failure> {
@@ -250,28 +277,22 @@ impl Project {
         Ok(())
     }
 
-    fn list(&self, what: &[&str]) -> Result<Vec<String>, Failure> {
-        Ok(self.compose(what)?.split_whitespace().map(str::to_owned).collect())
-    }
-
-    /// Runs Compose on the project, and gives its standard output.
-    fn compose(&self, what: &[&str]) -> Result<String, Failure> {
-        let (output, errors) =
-            (self.overlay.scratch_file("stdout"), self.overlay.scratch_file("stderr"));
+    /// Runs Compose on the configuration of the overlay. Its input and output are files without
+    /// names, because they may hold secrets.
+    fn compose(&self, what: &[&str]) -> Result<(), Failure> {
+        let [input, output] = [(); 2].map(|()| tempfile::tempfile().map_err(failed));
+        let (input, output) = (input?, output?);
+        input.write_all_at(self.overlay.config.to_string().as_bytes(), 0).map_err(failed)?;
         let mut command = Command::new(&self.compose[0]);
-        command.args(&self.compose[1..]).args(["-p", &self.name]);
-        for file in [self.file.clone()]
-            .into_iter()
-            .chain(override_of(&self.file))
-            .chain(self.overlay.file())
-        {
-            command.arg("-f").arg(file);
-        }
-        command.args(what).stdin(Stdio::null());
+        command.args(&self.compose[1..]).args(["-p", &self.name, "-f", "-"]).args(what);
+        // The configuration of Compose 1 may still name files of that directory.
+        command.current_dir(self.file.with_file_name("."));
         command
-            .stdout(File::create(&output).map_err(failed)?)
-            .stderr(File::create(&errors).map_err(failed)?);
-        let mut child = command.spawn().map_err(failed)?;
+            .stdin(input)
+            .stdout(output.try_clone().map_err(failed)?)
+            .stderr(output.try_clone().map_err(failed)?);
+        // Ctrl-C goes to this process alone, which ends Compose and then removes the project.
+        let mut child = command.process_group(0).spawn().map_err(failed)?;
         let (began, mut next_report) = (Instant::now(), REPORT_EVERY);
         let status = loop {
             if let Some(status) = child.try_wait().map_err(failed)? {
@@ -280,28 +301,41 @@ impl Project {
             let (waited, seconds) = (began.elapsed(), began.elapsed().as_secs());
             if waited > next_report {
                 next_report += REPORT_EVERY;
-                let log = log_end(&errors).unwrap_or_default();
-                let last = log.lines().last().unwrap_or_default();
+                let last = last_lines(&end_of(&output)).pop().unwrap_or_default();
                 tell(&format!("tribunal: `compose {}` has run for {seconds} s: {last}", what[0]));
             }
             let in_time = (waited <= ENDS_WITHIN).then_some(()).ok_or_else(|| {
                 failed(format!("`compose {}` has not ended after {seconds} s", what.join(" ")))
             });
             if let Err(failure) = in_time.and_then(|()| pause()) {
-                let _ = child.kill().and_then(|()| child.wait());
+                // `docker compose` is a child of `docker`.
+                let _ = killpg(Pid::from_raw(child.id().cast_signed()), Signal::SIGKILL);
+                let _ = child.wait();
                 return Err(failure);
             }
         };
-        if !status.success() {
-            let (compose, file) = (self.compose.join(" "), shell::path(&self.file));
-            let why = log_end(&errors).unwrap_or_default();
-            return Err(failed(format!(
-                "command failed: {compose} -f {file} {}\n{why}",
-                what.join(" ")
-            )));
+        match status.success() {
+            true => Ok(()),
+            false => {
+                Err(self.start_failure(&format!("`compose {}` failed", what[0]), &end_of(&output)))
+            }
         }
-        std::fs::read_to_string(output).map_err(failed)
     }
+}
+
+/// Reads without moving the position, which the writer shares.
+fn end_of(output: &File) -> String {
+    let length = output.metadata().map_or(0, |it| it.len());
+    let mut end = vec![0; length.min(LAST_BYTES) as usize];
+    let _ = output.read_exact_at(&mut end, length.saturating_sub(LAST_BYTES));
+    String::from_utf8_lossy(&end).into_owned()
+}
+
+/// The last lines of an output that are not empty, as they may be shown.
+fn last_lines(output: &str) -> Vec<String> {
+    let masked = secrets::mask_quoted(&anstream::adapter::strip_str(output).to_string());
+    let lines = Vec::from_iter(masked.lines().map(str::trim).filter(|line| !line.is_empty()));
+    lines[lines.len().saturating_sub(LAST_LINES)..].iter().map(|it| harmless_sentence(it)).collect()
 }
 
 impl Drop for Project {
@@ -334,18 +368,16 @@ fn register(engine: &Engine, file: &Path, slot: Option<&Slot>) -> Result<KeptPro
 }
 
 /// A project whose files were edited during a search is inspected again.
-fn fingerprint(file: &Path, nodes: &[String], has_disks: bool, shared: &SharedMounts) -> u64 {
-    let files = [file.to_owned(), file.with_file_name(".env")].into_iter().chain(override_of(file));
+fn fingerprint(config: &Value, nodes: &[String], has_disks: bool, shared: &SharedMounts) -> u64 {
     let mut hasher = DefaultHasher::new();
-    (Vec::from_iter(files.map(|it| std::fs::read(it).ok())), nodes, has_disks).hash(&mut hasher);
-    shared.hash(&mut hasher);
+    (config, nodes, has_disks, &shared.names).hash(&mut hasher);
     hasher.finish()
 }
 
 /// Waits a moment, unless the user wants the run to end.
 fn pause() -> Result<(), Failure> {
     match crate::backends::signals::is_pending_within(ASK_EVERY) {
-        true => Err(failed("interrupted while the Compose project was starting")),
+        true => Err(Failure::Interrupted),
         false => Ok(()),
     }
 }

@@ -36,11 +36,12 @@ pub(super) fn requirements(
     };
     let project = spec.compose.as_ref().map(|file| {
         let state = match compose::running(&engine, file) {
-            Ok(running) if !running.is_empty() => Ok("running".to_owned()),
             _ if !file.is_file() => Err("no such file".to_owned()),
+            Ok(running) if spec.running_project && !running.is_empty() => Ok("running".to_owned()),
+            _ if spec.running_project => Err("it is not running".to_owned()),
             _ => compose_file::program()
                 .map(|words| format!("{} starts it for each test", words.join(" ")))
-                .ok_or_else(|| "it is not running, and Compose is not installed".to_owned()),
+                .ok_or_else(|| "Compose is not installed".to_owned()),
         };
         (shell::path(file), state)
     });

@@ -2,26 +2,32 @@
 
 use super::compose_config::{ProjectError, keys, writes_to};
 use super::kept_projects::{ProjectLayout, runs_of_search};
-use super::mount_plan::MountPlan;
-use super::overlay::{BackedVolume, Overlay, real_path};
+use super::mount_plan::{MountPlan, is_kernel_interface};
+use super::overlay::{BackedVolume, ContainerLayout, Overlay, real_path};
+use super::subnets::files_that_name;
 use harness_config::CaseSpec;
 use harness_config::exit::Failure;
 use harness_config::system_file::SystemUnderTest;
 use harness_config::terminal::output::tell;
 use harness_config::terminal::screen::harmless_sentence;
+use serde_json::Value;
+use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
+use targets_docker::addresses::Translation;
 use targets_docker::copies::{self, CopyError, original_on_host};
 use targets_docker::engine::Engine;
-use yaml_rust2::Yaml;
 
 pub(super) const REMEDY: &str = "mount it read-only (:ro), or replace it with a named volume; to \
     let runs change it, list it in `shared` under [mounts] in the system file";
 
-/// `shared` of `[mounts]`: each entry is a path or the name of a volume.
-#[derive(Debug, Default, Hash)]
+/// `shared` of `[mounts]`: each entry is a path, a published port, or the name of a volume, a network
+/// or a container.
+#[derive(Debug, Default)]
 pub(super) struct SharedMounts {
-    names: Vec<String>,
-    paths: Vec<PathBuf>,
+    pub(super) names: Vec<String>,
+    pub(super) paths: Vec<PathBuf>,
+    /// The whole description, whose addresses the project has to keep.
+    pub(super) system_file: String,
     /// `no-data` of the same table.
     have_no_data: bool,
 }
@@ -33,15 +39,15 @@ impl SharedMounts {
         Self {
             paths: names.iter().map(|it| real_path(&config.folder.join(it))).collect(),
             names,
+            system_file: serde_json::json!(config.description).to_string(),
             have_no_data: config.description.mounts_have_no_data(),
         }
     }
 }
 
-/// Finds the volumes with storage of their own, and refuses one that these services would change.
+/// Finds the volumes with storage of their own, and refuses one that the services would change.
 pub(super) fn backed_volumes(
-    config: &Yaml,
-    services: &[String],
+    config: &Value,
     shared: &SharedMounts,
 ) -> Result<Vec<BackedVolume>, ProjectError> {
     let mut volumes = Vec::new();
@@ -57,7 +63,7 @@ pub(super) fn backed_volumes(
         if !is_backed {
             continue;
         }
-        let is_writable = writes_to(config, services, &name);
+        let is_writable = writes_to(config, &name);
         if is_writable && !is_bind && !shared.names.contains(&name) {
             return Err(ProjectError::BackedVolume(name));
         }
@@ -67,9 +73,24 @@ pub(super) fn backed_volumes(
     Ok(volumes)
 }
 
+/// The files in read-only mounts that name addresses which have moved. They need copies too.
+pub(super) fn files_to_translate(
+    containers: &[ContainerLayout],
+    moved: &Translation,
+) -> Vec<PathBuf> {
+    let binds = containers
+        .iter()
+        .flat_map(|it| &it.binds)
+        .filter(|it| !it.is_writable && !moved.is_empty());
+    let sources =
+        BTreeSet::from_iter(binds.map(|it| &it.source).filter(|it| !is_kernel_interface(it)));
+    sources.into_iter().flat_map(|source| files_that_name(source, moved)).collect()
+}
+
 pub(super) fn plan(layout: &ProjectLayout, shared: &SharedMounts, store: &Path) -> MountPlan {
     let binds = layout.containers.iter().flat_map(|it| &it.binds);
     let mut mounts = Vec::from_iter(binds.map(|it| (it.source.as_path(), it.is_writable)));
+    mounts.extend(layout.translated_files.iter().map(|file| (file.as_path(), true)));
     let mut declared = Vec::new();
     for volume in &layout.volumes {
         mounts.extend(volume.bind.iter().map(|it| (it.0.as_path(), volume.is_writable)));
@@ -78,6 +99,7 @@ pub(super) fn plan(layout: &ProjectLayout, shared: &SharedMounts, store: &Path) 
         match layout.volumes.iter().find(|it| it.name == *name) {
             Some(volume) => declared.extend(volume.bind.iter().map(|it| it.0.clone())),
             None if mounts.iter().any(|it| it.0 == path) => declared.push(path.clone()),
+            None if !name.contains('/') => {}
             // Its service may be in an inactive profile.
             None => tell(&format!("tribunal: [mounts] shares {name:?}, which no service mounts")),
         }
@@ -94,41 +116,48 @@ fn outermost_store(store: &Path) -> PathBuf {
     outer.filter_map(|it| it.canonicalize().ok()).find(|it| store.starts_with(it)).unwrap_or(store)
 }
 
-pub(super) fn copy(engine: &Engine, project: &str, plan: &mut MountPlan) -> Result<(), Failure> {
+pub(super) fn copy(
+    engine: &Engine,
+    project: &str,
+    plan: &mut MountPlan,
+    moved: &Translation,
+) -> Result<(), Failure> {
     if !plan.sources.is_empty() {
         let paths = Vec::from_iter(plan.sources.iter().map(|it| it.path.to_string_lossy()));
         let paths = harmless_sentence(&paths.join(", "));
-        tell(&format!("tribunal: making private copies of writable mounts: {paths}"));
+        tell(&format!("tribunal: making private copies of mounts: {paths}"));
     }
-    plan.copies = copies::create(engine, project, &plan.sources).map_err(|error| match error {
-        CopyError::Tree(error) => {
-            Failure::SetUp(format!("{}\n{REMEDY}", harmless_sentence(&error.to_string())))
-        }
-        error => Failure::SetUp(error.to_string()),
-    })?;
+    plan.copies =
+        copies::create(engine, project, &plan.sources, moved).map_err(|error| match error {
+            CopyError::Tree(error) => {
+                Failure::SetUp(format!("{}\n{REMEDY}", harmless_sentence(&error.to_string())))
+            }
+            error => Failure::SetUp(error.to_string()),
+        })?;
     Ok(())
 }
 
 /// Mounts the copies, and records for the controller what the services may find in their storage.
 pub(super) fn redirect(
     overlay: &mut Overlay,
-    project: &str,
     layout: &ProjectLayout,
     plan: &MountPlan,
+    uses_outside: bool,
 ) {
     for container in &layout.containers {
         overlay.redirect_binds(container, plan);
     }
-    let mut is_shared = !plan.shared.is_empty();
+    let mut is_shared = uses_outside || !plan.shared.is_empty();
     for BackedVolume { name, bind, is_writable } in &layout.volumes {
         if let Some((source, options)) = bind {
             let device = plan.copy_of(source).unwrap_or_else(|| original_on_host(source));
-            overlay.replace_volume(project, name, ["none", &device.to_string_lossy(), options]);
+            overlay.replace_volume(name, ["none", &device.to_string_lossy(), options]);
         } else {
             is_shared |= is_writable;
         }
     }
-    if is_shared {
+    // A subnet that stays can be used by one run at a time.
+    if is_shared || layout.subnets.0.iter().any(|(old, new)| old == new) {
         overlay.label_services(copies::SHARED_STORAGE_LABEL);
     }
     if (is_shared || plan.may_supply_data()) && !plan.is_declared_empty {
@@ -139,13 +168,13 @@ pub(super) fn redirect(
 #[cfg(test)]
 mod tests {
     use super::{ProjectError, SharedMounts, backed_volumes};
-    use yaml_rust2::YamlLoader;
+    use crate::backends::docker::compose_config::retain_started;
 
     const CONFIG: &str = "
 services:
-  db: { volumes: ['plain:/a', 'memory:/b', 'bound:/c', 'remote:/d:ro'] }
-  api: { depends_on: { backup: {} } }
-  backup: { volumes: [{ source: remote }] }
+  db: { profiles: [x], volumes: ['plain:/a', 'memory:/b', 'bound:/c', 'remote:/d:ro'] }
+  api: { profiles: [x], depends_on: { backup: {} } }
+  backup: { profiles: [x], volumes: [{ source: remote }] }
 volumes:
   plain: {}
   memory: { driver_opts: { type: tmpfs, device: tmpfs } }
@@ -155,10 +184,11 @@ volumes:
 
     #[test]
     fn a_writable_volume_that_cannot_be_copied_has_to_be_shared() {
-        let config = &YamlLoader::load_from_str(CONFIG).unwrap()[0];
         let find = |service: &str, shared: &str| {
             let shared = SharedMounts { names: vec![shared.into()], ..SharedMounts::default() };
-            let volumes = backed_volumes(config, &[service.into()], &shared)?;
+            let mut config = crate::yaml::to_json(CONFIG).unwrap();
+            retain_started(&mut config, &[service.into()], "");
+            let volumes = backed_volumes(&config, &shared)?;
             Ok(Vec::from_iter(volumes.iter().map(|it| (it.bind.is_some(), it.is_writable))))
         };
         assert_eq!(find("db", ""), Ok(vec![(true, true), (false, false)]));

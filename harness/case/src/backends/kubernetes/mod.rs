@@ -7,6 +7,7 @@ mod roles;
 
 use super::guard::{Finding, require_healthy};
 use super::{Backend, Launch, Preparation, Site};
+use crate::gate::Grants;
 use cluster_file::{Allowed, ClusterFile};
 use guard::{NamespaceGuard, Pods};
 use harness_config::CaseSpec;
@@ -21,6 +22,7 @@ use nemesis::registry::{FaultType, Feature};
 use std::path::Path;
 use std::sync::Arc;
 use targets::external::SystemConfig;
+use targets::external::SystemFile;
 use targets_core::environment::Capabilities;
 use targets_core::seed::Seed;
 use targets_kubernetes::{
@@ -129,6 +131,17 @@ impl Backend for Kubernetes {
         spec.nodes = pods.len() as u8;
         spec.services = pods.into_iter().map(|pod| pod.name).collect();
         Ok(())
+    }
+
+    fn grants(&self, argument: Option<&str>, system: SystemUnderTest) -> Result<Grants, Failure> {
+        let (file, is_existing) = (ClusterFile::find(argument)?, system.configuration.is_some());
+        let why = "it needs the grant \"commands\" in `faults` of the cluster file";
+        let without_commands = (!file.allows(Allowed::Commands)).then(|| why.to_owned());
+        Ok(Grants {
+            capabilities: targets_kubernetes::granted(file.grants()),
+            refusal: Box::new(move |fault| guard::refusal(fault, is_existing).map(String::from)),
+            without_commands: vec![without_commands; SystemFile::NODES_MAX],
+        })
     }
 
     fn preview(

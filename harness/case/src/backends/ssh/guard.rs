@@ -28,19 +28,24 @@ pub(super) struct HostGuard {
     pub(super) load_balancer: Option<SocketAddr>,
 }
 
+/// Why an existing service never gets a fault.
+pub(super) fn refusal(fault: &Entry, may_corrupt: bool) -> Option<String> {
+    match fault.class {
+        Class::Corrupt if !may_corrupt => {
+            Some("the inventory does not grant \"corrupt\" on every host".to_owned())
+        }
+        _ if fault.name == "wipe" => {
+            Some("the data of an existing service does not belong to the run".to_owned())
+        }
+        _ => None,
+    }
+}
+
 impl Guard for HostGuard {
     fn why_not(&self, fault: &Entry) -> Option<String> {
         self.hosts.running.as_ref()?;
         let may_corrupt = self.hosts.hosts.iter().all(|host| host.settings().may_corrupt);
-        match fault.class {
-            Class::Corrupt if !may_corrupt => {
-                Some("the inventory does not grant \"corrupt\" on every host".to_owned())
-            }
-            _ if fault.name == "wipe" => {
-                Some("the data of an existing service does not belong to the run".to_owned())
-            }
-            _ => None,
-        }
+        refusal(fault, may_corrupt)
     }
 
     fn limit(&self, roster: &mut Roster) {

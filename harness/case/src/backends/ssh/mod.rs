@@ -11,6 +11,7 @@ mod unused_grants;
 
 use super::guard::Finding;
 use super::{Backend, Launch, Preparation, Preview};
+use crate::gate::Grants;
 use connect::{connect, reach};
 use harness_config::CaseSpec;
 use harness_config::exit::{Ending, Failure};
@@ -68,6 +69,33 @@ impl Backend for Ssh {
     ) -> Result<Vec<String>, Failure> {
         let inventory = connect::assigned(argument.unwrap_or_default(), system)?;
         Ok(inventory.hosts.into_iter().map(|host| host.name).collect())
+    }
+
+    fn grants(&self, argument: Option<&str>, system: SystemUnderTest) -> Result<Grants, Failure> {
+        let Inventory { hosts, settings, .. } =
+            connect::assigned(argument.unwrap_or_default(), system)?;
+        let common = hosts.iter().map(|host| host.grants).reduce(targets_ssh::Grants::and);
+        let has_power = settings.iter().all(|it| it.power.is_some());
+        let capabilities =
+            targets_ssh::granted(common.unwrap_or(targets_ssh::Grants::NONE), has_power);
+        if running_service(system).is_none() {
+            return Ok(Grants { capabilities, ..Grants::default() });
+        }
+        let without_commands =
+            hosts.iter().zip(&settings).map(|(host, settings)| match settings.agent {
+                Some(_) => {
+                    Some(format!("{} has an installed agent, which runs no commands", host.name))
+                }
+                None => (!settings.may_run_commands).then(|| {
+                    format!(
+                        "{} needs the grant \"commands\" in `faults` of the inventory",
+                        host.name
+                    )
+                }),
+            });
+        let may_corrupt = settings.iter().all(|it| it.may_corrupt);
+        let refusal = Box::new(move |fault: &_| guard::refusal(fault, may_corrupt));
+        Ok(Grants { capabilities, refusal, without_commands: without_commands.collect() })
     }
 
     fn preview(&self, argument: Option<&str>, system: SystemUnderTest) -> Result<Preview, Failure> {

@@ -25,8 +25,8 @@ const REDIS_START: &str = "redis-server --bind {ip} --port 6379 --dir {data} --p
 
 const HEADING: &str = "\
 # Review the pools and the operations; see \"Test a whole API\" in the manual. Mark a compaction, a
-# checkpoint or a backup with `neutral = true`. A cluster that runs already gets only the operations
-# with `safe = true`.
+# checkpoint or a backup with `neutral = true`. On a cluster that runs already, an operation that
+# writes needs `safe = true`.
 ";
 
 #[derive(Debug, thiserror::Error)]

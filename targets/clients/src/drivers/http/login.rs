@@ -9,6 +9,7 @@ use super::sequence::{Saved, Stage, saved_value, values_to_save};
 use super::{Message, is_etcd};
 use crate::answer::{Meaning, found};
 use crate::description::{Meanings, Request};
+use crate::drivers::unconfined::{self, Unconfined};
 use crate::exact_json;
 use crate::seat::Seat;
 use crate::template::{self, escape_for_json, escape_for_url};
@@ -198,6 +199,12 @@ impl Login {
     pub(super) fn declared(client: &ClientConfig) -> Result<Option<Self>, ConfigError> {
         let login = client.get(KEY.name()).map(|it| Self::from_settings(it, client)).transpose();
         login.map_err(|error| error.within("[client.login]"))
+    }
+
+    /// Its requests that may write. A login may also register a user, or end other sessions.
+    pub(super) fn unconfined(client: &ClientConfig) -> Vec<Unconfined> {
+        let settings = client.get::<Settings>(KEY.name());
+        settings.map_or_default(|it| unconfined::of_sequence(KEY.name(), &it.requests, &[], true))
     }
 
     /// The login of the user in etcd's address.

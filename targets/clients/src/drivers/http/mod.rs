@@ -42,6 +42,7 @@ use super::{
 };
 use crate::answer::{Meaning, Table, oversized, silence};
 use crate::description::{Start, without_password};
+use crate::drivers::Unconfined;
 use crate::seat::Seat;
 use crate::template::{self, Escape};
 use base64::Engine as _;
@@ -174,6 +175,10 @@ impl ClientDriver for Driver {
 
     fn default_port(&self, _: &Start, client: &ClientConfig) -> Option<u16> {
         Some(if is_encrypted(client) { 443 } else { 80 })
+    }
+
+    fn unconfined_writes(&self, client: &ClientConfig, interface: Interface) -> Vec<Unconfined> {
+        [super::unconfined::of_requests(client, interface), Login::unconfined(client)].concat()
     }
 
     fn connect(&self, connection: &Connection<'_>) -> Result<Vec<AnyClient>, ConfigError> {

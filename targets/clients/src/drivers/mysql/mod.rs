@@ -13,6 +13,7 @@ mod session;
 use super::sql::replacements;
 use super::{ClientConfig, ClientDriver, ConfigError, Connection, Key, database_interface};
 use crate::description::{Isolation, Start};
+use crate::drivers::Unconfined;
 use targets_core::client::AnyClient;
 use targets_core::interfaces::Interface;
 
@@ -109,6 +110,10 @@ impl ClientDriver for Driver {
     }
 
     #[cfg(feature = "mysql")]
+    fn unconfined_writes(&self, client: &ClientConfig, interface: Interface) -> Vec<Unconfined> {
+        replacements::Replacements::of(client).unconfined(interface)
+    }
+
     fn connect(&self, connection: &Connection<'_>) -> Result<Vec<AnyClient>, ConfigError> {
         client::clients(connection)
     }

@@ -31,6 +31,7 @@ mod stream;
 use super::sql::replacements;
 use super::{ClientConfig, ClientDriver, ConfigError, Connection, Key, database_interface};
 use crate::description::{Isolation, Start};
+use crate::drivers::Unconfined;
 use std::io;
 use std::net::TcpStream;
 use targets_core::client::AnyClient;
@@ -137,6 +138,10 @@ impl ClientDriver for Driver {
     }
 
     #[cfg(feature = "postgres")]
+    fn unconfined_writes(&self, client: &ClientConfig, interface: Interface) -> Vec<Unconfined> {
+        replacements::Replacements::of(client).unconfined(interface)
+    }
+
     fn connect(&self, connection: &Connection<'_>) -> Result<Vec<AnyClient>, ConfigError> {
         let template = connection.client.get(self.name()).unwrap_or_default();
         client::clients(template, isolation(connection.client), connection)

@@ -79,13 +79,19 @@ fn list(key: i64, encoding: &Encoding) -> String {
     format!("{}:list", register(key, encoding))
 }
 
-/// The command that deletes all that a key stands for. Ids are counted under the key 0.
+/// The command that deletes all that a key stands for. Ids are counted under the key 0, unless
+/// their operations have one.
 pub(super) fn removal(interface: Interface, key: Option<i64>, encoding: &Encoding) -> Command {
     let key = key.unwrap_or_default();
     match interface {
         Interface::Txn => command("DEL", &[&register(key, encoding), &list(key, encoding)]),
         _ => command("DEL", &[&name(key, encoding)]),
     }
+}
+
+/// The command for the next id of the counter under this key.
+pub(super) fn next_id(key: Option<i64>, encoding: &Encoding) -> Command {
+    command("INCR", &[&name(key.unwrap_or_default(), encoding)])
 }
 
 /// The commands for a request, which are sent at once; none if a server is not asked for it.
@@ -109,7 +115,7 @@ pub(super) fn commands(request: &Request, encoding: &Encoding) -> Vec<Command> {
             vec![command("EVAL", &[&CAS, &1, &name(*key), &stored(from), &stored(to)])]
         }
         Request::Counter(CounterRequest::Add { key, by }) => one("INCRBY", *key, &[by]),
-        Request::Ids(IdsRequest) => one("INCR", 0, &[]),
+        Request::Ids(IdsRequest) => vec![next_id(None, encoding)],
         Request::Set(SetRequest::Add { key, element }) => one("SADD", *key, &[&stored(element)]),
         Request::Set(SetRequest::Read { key }) => one("SMEMBERS", *key, &[]),
         Request::Queue(QueueRequest::Enqueue { key, value })

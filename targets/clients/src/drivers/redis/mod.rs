@@ -21,6 +21,7 @@ use super::{
     login_refused, refuse_requests,
 };
 use crate::description::{Start, without_password};
+use crate::drivers::Unconfined;
 use crate::seat::Seat;
 use answer::{Answer, short};
 use checkers_core::ranges::{BATCH, RangeRequest, SCAN};
@@ -114,6 +115,10 @@ impl ClientDriver for Driver {
 
     fn default_port(&self, _: &Start, _: &ClientConfig) -> Option<u16> {
         Some(PORT)
+    }
+
+    fn unconfined_writes(&self, _: &ClientConfig, _: Interface) -> Vec<Unconfined> {
+        Vec::new()
     }
 
     fn connect(&self, connection: &Connection<'_>) -> Result<Vec<AnyClient>, ConfigError> {
@@ -309,9 +314,13 @@ impl Dialect for Redis {
         wire: &mut Wire,
         _: (&mut (), &mut ()),
         request: &Request,
+        key: Option<i64>,
         tap: Option<&Tap>,
     ) -> Result<Reply, NoReply> {
-        let commands = command::commands(request, &self.encoding);
+        let commands = match request {
+            Request::Ids(_) => vec![command::next_id(key, &self.encoding)],
+            _ => command::commands(request, &self.encoding),
+        };
         let mut answers = exchange(wire, &commands).await?;
         if let Some(tap) = tap {
             let asked: Vec<String> = commands.iter().map(|words| words.join(" ")).collect();

@@ -2,8 +2,10 @@
 
 use super::super::{ClientConfig, ConfigError, Key};
 use crate::description::Command;
+use crate::drivers::Unconfined;
 use crate::template;
 use std::collections::BTreeMap;
+use targets_core::interfaces::Interface;
 
 pub(in super::super) const KEY: Key = Key::new::<Table>("statements");
 
@@ -64,6 +66,23 @@ impl Replacements {
             "batch" => !self.lacks("delete"),
             _ => true,
         }
+    }
+
+    /// The statements that may write and have no fresh key. Accounts have the same numbers in every
+    /// run, so only those of the built-in table are Tribunal's.
+    pub(in super::super) fn unconfined(&self, interface: Interface) -> Vec<Unconfined> {
+        let is_confined = |name: &str| match name {
+            "read" | "write" | "append" | "cas" | "delete" | "scan" => true,
+            "read-balances" | "read-balance" => true,
+            "write-balance" => interface != Interface::Bank || !self.has_own_tables(),
+            _ => false,
+        };
+        let names = self.0.keys().filter(|name| !is_confined(name));
+        names
+            .map(|name| {
+                Unconfined::of_client(&[KEY.name(), name], format!("the statement `{name}`"))
+            })
+            .collect()
     }
 
     pub(in super::super) fn check(&self) -> Result<(), ConfigError> {

@@ -8,9 +8,9 @@ mod tree;
 
 pub use tree::{Contents, Source, TreeError, below};
 
-use super::compose::PROJECT;
+use super::addresses::Translation;
 use super::engine::{Engine, EngineError, copy_streams};
-use super::{HostPaths, image, mount_of_host};
+use super::{HostPaths, image, mount_of_host, project};
 use serde_json::{Value, json};
 use std::io;
 use std::path::{Path, PathBuf};
@@ -35,7 +35,7 @@ pub enum CopyError {
     NoResult(String),
 }
 
-/// Copies each source, and returns the path of its copy on the engine's host.
+/// Copies each source, translates the addresses in its text files, and returns the path of its copy on the engine's host.
 ///
 /// # Errors
 /// The sources are too large or unreadable. What was created is removed with the project.
@@ -43,20 +43,21 @@ pub fn create(
     engine: &Engine,
     project: &str,
     sources: &[Source],
+    translation: &Translation,
 ) -> Result<Vec<(PathBuf, Contents)>, CopyError> {
     if sources.is_empty() {
         return Ok(Vec::new());
     }
     let name = format!("{project}-copies");
-    let volume = json!({ "Name": name, "Labels": { PROJECT: project } });
+    let volume = json!({ "Name": name, "Labels": { project::LABEL: project } });
     let volume = engine.call("create a volume", "POST", "/volumes/create", &volume)?;
     let directory = volume["Mountpoint"].as_str().map(Path::new);
     let directory =
         directory.ok_or_else(|| CopyError::NoResult("its volume has no directory".to_owned()))?;
     let mut spec = json!({
         "Image": image::ensure(engine)?,
-        "Entrypoint": [image::PROGRAM, FLAG, json!(sources).to_string()],
-        "Labels": { PROJECT: project },
+        "Entrypoint": [image::PROGRAM, FLAG, json!([sources, translation]).to_string()],
+        "Labels": { project::LABEL: project },
         // SELinux would otherwise require new labels on the originals.
         "HostConfig": { "NetworkMode": "none", "SecurityOpt": ["label=disable"] },
     });
@@ -117,7 +118,10 @@ fn run_container(engine: &Engine, name: &str, spec: &Value) -> Result<Vec<Conten
 /// # Errors
 /// The argument is malformed, or nobody reads the result.
 pub fn serve(argument: &str) -> io::Result<()> {
-    let sources: Vec<Source> = serde_json::from_str(argument)?;
+    let (sources, translation): (Vec<Source>, Translation) = serde_json::from_str(argument)?;
     let result = tree::copy_all(&sources, Path::new(ORIGINALS), Path::new(COPIES));
+    if !translation.is_empty() {
+        translation.apply_to_files(Path::new(COPIES))?;
+    }
     Ok(serde_json::to_writer(io::stdout(), &result)?)
 }

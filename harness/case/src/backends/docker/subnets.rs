@@ -1,0 +1,168 @@
+//! Gives the networks of a project that have fixed subnets other ones.
+//!
+//! Their addresses are replaced in the configuration and in mounted files. A subnet stays if
+//! something names it that cannot be changed, such as the sources of an image.
+
+use super::private::{entries, entries_mut, is_listed, items, rewrite_strings};
+use super::storage::SharedMounts;
+use harness_config::exit::Failure;
+use harness_config::terminal::screen::harmless_sentence;
+use ipnet::{IpNet, Ipv4Net};
+use serde_json::{Value, json};
+use std::collections::VecDeque;
+use std::fs;
+use std::net::Ipv4Addr;
+use std::path::{Path, PathBuf};
+use targets_docker::addresses::{Translation, candidates, read_text};
+use targets_docker::engine::{Engine, EngineError};
+use targets_docker::project;
+
+/// So many entries of a directory are searched for addresses, the outermost first.
+const SEARCHED_MAX: usize = 5000;
+
+/// How often other subnets are drawn after the engine has refused some.
+const ATTEMPTS_MAX: usize = 40;
+
+fn subnets_of(network: &Value) -> Vec<IpNet> {
+    let pools = items(&network["ipam"]["config"]).filter(|_| network["external"] != true);
+    pools.filter_map(|pool| Some(pool["subnet"].as_str()?.parse::<IpNet>().ok()?.trunc())).collect()
+}
+
+/// Creates the networks that have fixed subnets. The engine decides which subnets are free, so two
+/// runs cannot get the same. One that stays is its own replacement.
+pub(super) fn reserve(
+    engine: &Engine,
+    project: &str,
+    config: &Value,
+    shared: &SharedMounts,
+) -> Result<Translation, Failure> {
+    let all = entries(&config["networks"]).flat_map(|(_, network)| subnets_of(network));
+    let (taken, mut translation) =
+        (Vec::from_iter(all.chain(routes_of_host())), Translation::default());
+    for (key, network) in entries(&config["networks"]) {
+        let subnets = subnets_of(network);
+        if subnets.is_empty() {
+            continue;
+        }
+        let unchanged = Translation(subnets.iter().map(|it| (*it, *it)).collect());
+        let reason = match is_listed(&shared.names, key, network) {
+            true => Some("`shared` under [mounts] lists it".to_owned()),
+            false => fixed_mention(config, &unchanged, shared),
+        };
+        let is_free = |new: &IpNet| taken.iter().all(|it| !it.contains(new) && !new.contains(it));
+        let mut draws = Vec::from_iter(subnets.iter().map(|it| candidates(*it).filter(is_free)));
+        let moved = std::iter::from_fn(|| {
+            let pairs = subnets.iter().zip(&mut draws).map(|(old, new)| Some((*old, new.next()?)));
+            pairs.collect::<Option<_>>().map(Translation)
+        });
+        let attempts =
+            moved.take(if reason.is_some() { 0 } else { ATTEMPTS_MAX }).chain([unchanged]);
+        let mut result = Ok(Translation::default());
+        for attempt in attempts {
+            result = project::create_network(engine, project, described(network, &attempt))
+                .map(|()| attempt);
+            if !matches!(result, Err(EngineError::Refused { .. })) {
+                break;
+            }
+        }
+        let reason =
+            reason.map_or_default(|why| format!("; it has to keep its subnet, because {why}"));
+        let failed = |error| {
+            Failure::SetUp(harmless_sentence(&format!("the network {key}: {error}{reason}")))
+        };
+        translation.0.extend(result.map_err(failed)?.0);
+    }
+    Ok(translation)
+}
+
+/// Replaces the addresses in the configuration, and lets it use the networks of [`reserve`].
+pub(super) fn apply(config: &mut Value, translation: &Translation) {
+    for (_, network) in
+        entries_mut(&mut config["networks"]).filter(|(_, it)| !subnets_of(it).is_empty())
+    {
+        *network = json!({ "name": network["name"], "external": true });
+    }
+    rewrite_strings(config, &mut |text| translation.apply(text).into_owned());
+}
+
+/// A network of Compose as the engine's API describes it.
+fn described(network: &Value, translation: &Translation) -> Value {
+    let pools = items(&network["ipam"]["config"]).map(|pool| {
+        json!({
+            "Subnet": pool["subnet"], "IPRange": pool["ip_range"], "Gateway": pool["gateway"],
+            "AuxiliaryAddresses": pool["aux_addresses"],
+        })
+    });
+    let as_text = |value: &Value| value.as_str().map_or_else(|| value.to_string(), String::from);
+    let options = entries(&network["driver_opts"]).map(|(name, it)| (name.clone(), as_text(it)));
+    let mut described = json!({
+        "Name": network["name"], "Driver": network["driver"], "Options": Value::from_iter(options),
+        "Internal": network["internal"], "EnableIPv6": network["enable_ipv6"],
+        "IPAM": { "Driver": network["ipam"]["driver"].as_str().unwrap_or("default"), "Config": Value::from_iter(pools) },
+    });
+    rewrite_strings(&mut described, &mut |text| translation.apply(text).into_owned());
+    described
+}
+
+/// Says what names an address of these subnets and cannot be changed, if anything does.
+fn fixed_mention(config: &Value, subnets: &Translation, shared: &SharedMounts) -> Option<String> {
+    if subnets.applies_to(&shared.system_file) {
+        return Some("the system file names its addresses".to_owned());
+    }
+    let contexts = entries(&config["services"]).map(|(_, service)| &service["build"]["context"]);
+    let files =
+        entries(&config["configs"]).chain(entries(&config["secrets"])).map(|(_, it)| &it["file"]);
+    let paths = contexts
+        .chain(files)
+        .filter_map(Value::as_str)
+        .map(PathBuf::from)
+        .chain(shared.paths.clone());
+    // A build context often is the whole checkout, with the Compose files and their description.
+    let is_input = |file: &PathBuf| {
+        let is_compose_file = || {
+            read_text(file).is_some_and(|it| {
+                it.lines()
+                    .any(|line| line.starts_with("services:") || line.starts_with("networks:"))
+            })
+        };
+        file.extension().is_none_or(|it| it != "md") && !is_compose_file()
+    };
+    let file = paths.flat_map(|path| files_that_name(&path, subnets)).find(is_input)?;
+    Some(format!("{} names its addresses", file.display()))
+}
+
+/// The text files at or below a path that have an address of these subnets. Hidden files and stored
+/// runs are left out.
+pub(super) fn files_that_name(path: &Path, subnets: &Translation) -> Vec<PathBuf> {
+    let (mut pending, mut found) = (VecDeque::from([path.to_owned()]), Vec::new());
+    for _ in 0..SEARCHED_MAX {
+        let Some(path) = pending.pop_front() else { break };
+        if read_text(&path).is_some_and(|text| subnets.applies_to(&text)) {
+            found.push(path);
+        } else if !path.is_symlink()
+            && !["run.json", "findings.json"].iter().any(|it| path.join(it).exists())
+        {
+            let children = fs::read_dir(&path).into_iter().flatten().flatten();
+            let visible =
+                children.filter(|it| !it.file_name().as_encoded_bytes().starts_with(b"."));
+            pending.extend(
+                visible.map(|it| it.path()).take(SEARCHED_MAX - pending.len().min(SEARCHED_MAX)),
+            );
+        }
+    }
+    found
+}
+
+/// A network over one of these would cut this machine off from it.
+fn routes_of_host() -> Vec<IpNet> {
+    let table = fs::read_to_string("/proc/net/route").unwrap_or_default();
+    let route = |line: &str| {
+        let columns = Vec::from_iter(line.split_whitespace());
+        let address = |column: usize| {
+            Some(Ipv4Addr::from(u32::from_str_radix(columns.get(column)?, 16).ok()?.to_ne_bytes()))
+        };
+        Ipv4Net::with_netmask(address(1)?, address(7)?).ok()
+    };
+    // A default route, or the two halves with which a VPN replaces it, covers everything.
+    table.lines().filter_map(route).filter(|it| it.prefix_len() > 1).map(IpNet::from).collect()
+}
