@@ -4,6 +4,7 @@
 //! be confined to the run's fresh keys, or be marked as safe by the user.
 
 use super::{TestCase, last_value, stands_for};
+use crate::backends::Grants;
 use harness_config::exit::Failure;
 use harness_config::system_file::excerpt_of_key;
 use harness_config::terminal::screen::harmless_sentence;
@@ -13,34 +14,11 @@ use nemesis::scenario::Scenario;
 use std::path::Path;
 use targets_clients::drivers::Unconfined;
 use targets_clients::user_workload::{OPERATIONS_OPTION, POOLS_OPTION};
-use targets_core::environment::Capabilities;
 use workloads::catalogue::WorkloadOption;
 use workloads::submissions::FIRST_VALUE;
 
 /// A refusal shows so many places, and counts the others.
 const SHOWN_MAX: usize = 10;
-
-/// Says why a fault cannot be had.
-type WhyNot = dyn Fn(&Entry) -> Option<String>;
-
-/// What an inventory or a cluster file allows. It is known without a connection.
-pub struct Grants {
-    pub capabilities: Capabilities,
-    /// Why a fault is not allowed although its primitives are.
-    pub refusal: Box<WhyNot>,
-    /// For each node, why no command may run on it; empty if all may.
-    pub without_commands: Vec<Option<String>>,
-}
-
-impl Default for Grants {
-    fn default() -> Self {
-        Self {
-            capabilities: Capabilities::ALL,
-            refusal: Box::new(|_| None),
-            without_commands: Vec::new(),
-        }
-    }
-}
 
 /// The faults of a case, by whether its environment has them.
 pub struct Availability {

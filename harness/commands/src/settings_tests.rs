@@ -51,6 +51,7 @@ const SETTINGS: &[(&str, &str, &str)] = &[
     ("rate", "11", ""),
     ("reads", "lease", "own"),
     ("restart-crashed", "", "sim+bundled"),
+    ("running-project", "", "run suite hunt test"),
     ("scenario", "kill n1; heal", "hunt"),
     ("seed", "42", "suite"),
     ("set", "heartbeat=21", "own"),

@@ -6,6 +6,7 @@
 
 pub mod docker;
 mod faults;
+mod grants;
 pub mod guard;
 mod health;
 mod kubernetes;
@@ -20,10 +21,10 @@ pub mod ssh;
 pub use docker::kept_projects::KeptProjects;
 pub(crate) use faults::why_never;
 pub use faults::{missing_feature, not_injected, requirements, supporting};
+pub use grants::Grants;
 pub use selection::Selection;
 pub(crate) use selection::SelectionError;
 
-use crate::gate::Grants;
 use harness_config::CaseSpec;
 use harness_config::exit::{Ending, Failure};
 use harness_config::system_file::SystemUnderTest;

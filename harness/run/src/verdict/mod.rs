@@ -9,6 +9,7 @@ pub mod injected;
 pub mod judge;
 pub(crate) mod log_search;
 pub mod node_logs;
+pub(crate) mod quotations;
 pub mod records;
 pub mod recovery;
 pub mod report_page;

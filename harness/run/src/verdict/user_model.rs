@@ -51,6 +51,6 @@ impl UserModel {
         let Self { program, claim, spend } = self;
         let judgement =
             judge_within(*spend, &cancelled, |budget| program.check(claim, history, budget));
-        ModelResult(crate::masking::mask_judgement(judgement, history))
+        ModelResult(super::quotations::mask_judgement(judgement, history))
     }
 }

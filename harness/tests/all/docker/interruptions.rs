@@ -133,7 +133,7 @@ fn interrupt_in_every_way(directory: &Path, flags: &str, controller: Controller,
         let (ended, said) = (run.wait().unwrap().code(), fs::read_to_string(&log).unwrap());
         let is_killed =
             interruption == Interruption::DeadController && controller == Controller::Command;
-        assert_eq!(ended, Some(code).filter(|_| !is_killed), "{interruption:?}: {said}");
+        assert_eq!(ended, (!is_killed).then_some(code), "{interruption:?}: {said}");
         let report = store.join("latest/report.html").exists();
         assert!(has_report.is_none_or(|it| it == report), "{interruption:?}: {said}");
         if controller == Controller::Container {

@@ -211,7 +211,8 @@ fn no_workload_of_any_client_changes_planted_data() {
     SERVERS.iter().for_each(every_workload_leaves_the_data);
 }
 
-/// The path of every table of the schema that can be marked as safe, with a key that sends something.
+/// The path of every table of the schema that can be marked as safe, with a key that sends
+/// something.
 fn marked_places(
     schema: &Value,
     path: &[String],

@@ -9,9 +9,11 @@ use std::fs;
 use test_support::prerequisite::{Prerequisite, require_command};
 
 const SYSTEM: &str = "[system]\nname = 'shop'\ncompose = 'compose.yml'\nservices = ['db']\n\
-    [client]\nhttp = 'http://{ip}:8080'\nread = { send = 'GET /kv/{key}', ok = { 200 = '{body}' } }\n\
+    [client]\nhttp = 'http://{ip}:8080'\n\
+    read = { send = 'GET /kv/{key}', ok = { 200 = '{body}' } }\n\
     write = { send = 'PUT /kv/{key}', body = '{value}', ok = 200 }\n\
-    [test]\nfaults = 'none'\ntime = '1s'\nrate = 100\nsettle = '10ms'\n[checks]\nconverge-within = '1s'\n";
+    [test]\nfaults = 'none'\ntime = '1s'\nrate = 100\nsettle = '10ms'\n\
+    [checks]\nconverge-within = '1s'\n";
 
 const DB: &str = "command: /usr/bin/python3 /app/shop.py /tmp/orders, stop_grace_period: 1s";
 
@@ -32,7 +34,8 @@ fn two_hunts_run_beside_the_developers_copy_of_a_project_with_global_names() {
         "import socket, sys, time, urllib.request as http\n\
          time.sleep(1)\n\
          for host in ['{name}:8080', '{subnet}.11:8080', sys.argv[1]]:\n    \
-         while socket.socket().connect_ex((host.split(':')[0], int(host.split(':')[1]))): time.sleep(0.1)\n    \
+         while socket.socket().connect_ex((host.split(':')[0], int(host.split(':')[1]))): \
+         time.sleep(0.1)\n    \
          http.urlopen(http.Request(f'http://{{host}}/kv/1', b'null', method='PUT'))\n"
     );
     checkout.write("job.py", &job);
@@ -40,8 +43,10 @@ fn two_hunts_run_beside_the_developers_copy_of_a_project_with_global_names() {
         "compose.yml",
         &format!(
             "services:\n  db: {{ image: IMAGE, volumes: [MOUNTS], {DB}, container_name: {name}, \
-             ports: ['{port}:8080'], networks: {{ default: {{ ipv4_address: {subnet}.11 }} }} }}\n  \
-             job: {{ image: IMAGE, volumes: [MOUNTS], depends_on: [db], extra_hosts: ['outer:{subnet}.1'], \
+             ports: ['{port}:8080'], \
+             networks: {{ default: {{ ipv4_address: {subnet}.11 }} }} }}\n  \
+             job: {{ image: IMAGE, volumes: [MOUNTS], depends_on: [db], \
+             extra_hosts: ['outer:{subnet}.1'], \
              command: '/usr/bin/python3 /app/job.py outer:{port}' }}\n  \
              last: {{ image: IMAGE, volumes: [MOUNTS], command: /usr/bin/true, \
              depends_on: {{ job: {{ condition: service_completed_successfully }} }} }}\n\
@@ -121,9 +126,8 @@ fn a_project_that_cannot_start_says_why() {
             "job exited with code 3: no such table",
         ),
         (
-            format!(
-                "db: {{ image: IMAGE, networks: [real] }} }}\nnetworks: {{ real: {{ external: true }} }}"
-            ),
+            "db: { image: IMAGE, networks: [real] } }\nnetworks: { real: { external: true } }"
+                .to_owned(),
             "\"real\" in `shared`",
         ),
     ] {
@@ -146,7 +150,8 @@ fn a_replica_cannot_erase_the_failed_assertion_of_another() {
         "compose.yml",
         &format!(
             "services:\n  db: {{ image: IMAGE, volumes: [MOUNTS], {DB} }}\n  twin: {{ image: IMAGE, \
-             volumes: [MOUNTS, 'shared:/shared'], command: sh /app/twin.sh, deploy: {{ replicas: 2 }} }}\n\
+             volumes: [MOUNTS, 'shared:/shared'], command: sh /app/twin.sh, \
+             deploy: {{ replicas: 2 }} }}\n\
              volumes: {{ shared: {{}} }}"
         ),
     );

@@ -72,8 +72,8 @@ pub(super) fn of_requests(client: &ClientConfig, interface: Interface) -> Vec<Un
     client.operations().iter().flat_map(of_table).collect()
 }
 
-/// The requests of one table. `is_read` says that it is not meant to change anything; otherwise even
-/// a first `GET` is.
+/// The requests of one table. `is_read` says that it is not meant to change anything; otherwise
+/// even a first `GET` is.
 pub(super) fn of_sequence(
     table: &str,
     operation: &Operation,

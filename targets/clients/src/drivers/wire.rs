@@ -111,7 +111,8 @@ pub(super) trait Dialect: Debug + Send + Sync + 'static {
         async { Ok(Err("unsupported operation".to_owned())) }
     }
 
-    /// Asks, and waits for the answer. `key` is that of the operation, which a request for an id lacks.
+    /// Asks, and waits for the answer. `key` is that of the operation, which a request for an id
+    /// lacks.
     fn ask(
         &self,
         wire: &mut Wire,

@@ -7,8 +7,8 @@ use std::path::Path;
 /// A shorter value is more likely a switch, as in `ALLOW_EMPTY_PASSWORD=false`.
 const CREDENTIAL_BYTES_MIN: usize = 6;
 
-/// A name that goes on after such a word, as `SECRET_KEY_BASE` and `TOKEN_LIFETIME` do, needs a value
-/// of this length.
+/// A name that goes on after such a word, as `SECRET_KEY_BASE` and `TOKEN_LIFETIME` do, needs a
+/// value of this length.
 const POSSIBLE_CREDENTIAL_BYTES_MIN: usize = 16;
 
 /// Usual in the names of variables, beside the words of [`names_credential`].

@@ -11,8 +11,8 @@ use targets_core::interfaces::Interface;
 use targets_core::secrets::mask;
 
 impl SystemFile {
-    /// Its steps, readiness checks and faults. Every table is named here, so that a new one does not
-    /// compile until it has been considered.
+    /// Its steps, readiness checks and faults. Every table is named here, so that a new one does
+    /// not compile until it has been considered.
     pub fn unconfined_steps(&self) -> Vec<Unconfined> {
         let Self {
             system,

@@ -2,8 +2,8 @@
 //! removal.
 //!
 //! A volume without contents is created first and removed last. Its labels say whose project it is,
-//! so whoever finds it after a `kill -9` can remove the rest without Compose or its files. Everything
-//! else of the project has [`LABEL`] too, and nothing without it is removed.
+//! so whoever finds it after a `kill -9` can remove the rest without Compose or its files.
+//! Everything else of the project has [`LABEL`] too, and nothing without it is removed.
 
 use super::RUN_LABEL;
 use super::compose::{self, PROJECT, TEMPORARY_PREFIX};
@@ -71,7 +71,8 @@ pub fn registered(engine: &Engine) -> Result<Vec<(String, String)>, EngineError>
     Ok(engine.list("volumes", LABEL)?.iter().filter_map(labels).collect())
 }
 
-/// Removes a project with its containers, networks and volumes, and the images that were built for it.
+/// Removes a project with its containers, networks and volumes, and the images that were built for
+/// it.
 ///
 /// # Errors
 /// What could not be removed. The marker stays then.

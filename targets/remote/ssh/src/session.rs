@@ -129,8 +129,8 @@ fn connect(known: &Known, session: &mut Session) -> Result<OwnedFd, String> {
     Ok(socket.into())
 }
 
-/// The server may listen on only one of the addresses of its name. Those of IPv4 come first, because
-/// the address of the login is also that of the node.
+/// The server may listen on only one of the addresses of its name. Those of IPv4 come first,
+/// because the address of the login is also that of the node.
 fn connect_to_any_address(known: &Known) -> io::Result<TcpStream> {
     let mut addresses = Vec::from_iter((known.host.as_str(), known.port).to_socket_addrs()?);
     addresses.sort_by_key(SocketAddr::is_ipv6);

@@ -11,7 +11,7 @@
 pub use super::project::Project;
 
 use super::compose_file::DEFAULT_NAMES;
-use super::storage::SharedMounts;
+use super::shared::SharedMounts;
 use harness_config::exit::Failure;
 use harness_config::terminal::output::tell;
 use harness_config::{CaseSpec, system_file};

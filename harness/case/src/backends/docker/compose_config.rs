@@ -1,11 +1,14 @@
 //! What the output of `compose config` says about the nodes of a project, without any container.
 
-use super::private::{dependencies, entries, items, networks_of, remove};
+use super::tree::{entries, items, remove};
 use harness_config::exit::Failure;
 use serde_json::Value;
 use std::collections::BTreeSet;
 use std::path::Path;
 use targets_core::user_input::unknown_name;
+
+/// The keys that can name a namespace of another container, as `service:NAME` or `container:NAME`.
+pub(super) const NAMESPACE_KEYS: [&str; 3] = ["network_mode", "pid", "ipc"];
 
 /// Why a project cannot be started with these nodes.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
@@ -87,8 +90,8 @@ pub(super) fn check_nodes(config: &Value, nodes: &[String]) -> Result<(), Projec
     }
 }
 
-/// Leaves the services that a run starts: those of the active profiles, the nodes, and all that they
-/// depend on.
+/// Leaves the services that a run starts: those of the active profiles, the nodes, and all that
+/// they depend on.
 pub(super) fn retain_started(config: &mut Value, nodes: &[String], active_profiles: &str) {
     let all = keys(&config["services"]);
     let enabled = all.iter().filter(|service| is_enabled(config, service, active_profiles));
@@ -117,6 +120,27 @@ pub(super) fn is_enabled(config: &Value, service: &str, active: &str) -> bool {
 
 pub(super) fn keys(table: &Value) -> Vec<String> {
     entries(table).map(|(key, _)| key.clone()).collect()
+}
+
+/// The keys of the networks that a service joins.
+pub(super) fn networks_of(service: &Value) -> Vec<String> {
+    let named = Vec::from_iter(entries(&service["networks"]).map(|(key, _)| key.clone()));
+    match named.is_empty() && service["network_mode"].is_null() {
+        true => vec!["default".to_owned()],
+        false => named,
+    }
+}
+
+/// The services that one needs in order to start.
+pub(super) fn dependencies(service: &Value) -> Vec<String> {
+    let texts = |key: &'static str| items(&service[key]).filter_map(Value::as_str);
+    let namespaces =
+        NAMESPACE_KEYS.iter().filter_map(|key| service[key].as_str()?.strip_prefix("service:"));
+    let providers = texts("volumes_from").filter(|it| !it.starts_with("container:"));
+    let providers = providers.map(|it| it.trim_start_matches("service:"));
+    let referenced = texts("links").chain(providers).filter_map(|it| it.split(':').next());
+    let declared = entries(&service["depends_on"]).map(|(name, _)| name.as_str());
+    declared.chain(namespaces).chain(referenced).map(str::to_owned).collect()
 }
 
 pub(super) fn bridge_networks(config: &Value, service: &Value) -> BTreeSet<String> {

@@ -2,7 +2,7 @@
 //! includes and override file. Nothing is created.
 
 use super::compose_config::{bridge_networks, is_enabled, keys, replica_count, service_of};
-use super::private::{entries, items};
+use super::tree::{entries, items};
 use super::variables::{directory_that_lists, setting};
 use crate::yaml::{self, check_size};
 use harness_config::exit::Failure;

@@ -1,8 +1,9 @@
 //! Compose projects that a search keeps from one run to the next.
 //!
 //! A kept project has its networks, its built images, and what the engine has said about its
-//! services, so a run needs neither a build nor an inspection. Its containers and volumes are new for each run:
-//! the engine creates a container much sooner than it can tell whether one has been written to.
+//! services, so a run needs neither a build nor an inspection. Its containers and volumes are new
+//! for each run: the engine creates a container much sooner than it can tell whether one has been
+//! written to.
 //!
 //! Each project has a slot, which is a file that one run at a time locks. Projects carry the tag of
 //! the search, so `tribunal heal` or the next run removes those of a search that was killed.

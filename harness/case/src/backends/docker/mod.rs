@@ -13,8 +13,10 @@ mod preview;
 mod private;
 mod project;
 mod requirements;
+mod shared;
 mod storage;
 mod subnets;
+mod tree;
 mod variables;
 
 use super::{Backend, Launch, LeftOver, Preparation, Site};
@@ -224,7 +226,7 @@ fn outside(launch: &Launch<'_>) -> ExitCode {
         if let CaseSpec { compose: Some(file), services: names, .. } = spec {
             // That of an Antithesis directory was started before its description could be read.
             if !spec.running_project && !compose::has_selected_project() {
-                let shared = storage::SharedMounts::of(*system);
+                let shared = shared::SharedMounts::of(*system);
                 project = Some(Project::start(file, &spec.store, names, *needs_disks, &shared)?);
             }
             let mut services =

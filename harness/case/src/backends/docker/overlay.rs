@@ -3,7 +3,8 @@
 //! can fail.
 
 use super::mount_plan::{Bind, MountPlan};
-use super::private::{entries, entries_mut, items, set_variable};
+use super::private::set_variable;
+use super::tree::{entries, entries_mut, items};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use std::fs::{self, DirBuilder, Permissions};

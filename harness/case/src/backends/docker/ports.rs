@@ -1,7 +1,7 @@
 //! Keeps a project that a run starts away from the ports of the host. Clients reach its containers
 //! directly, so a port is published only if a service calls it, and then under a free number.
 
-use super::private::{entries, entries_mut, items, remove, rewrite_strings};
+use super::tree::{entries, entries_mut, items, remove, rewrite_strings};
 use ipnet::IpNet;
 use regex::{Captures, Regex};
 use serde_json::{Value, json};
@@ -12,8 +12,8 @@ use std::net::{IpAddr, Ipv4Addr, TcpListener, UdpSocket};
 /// What `extra_hosts` has in place of the host's address, and the host's name under Docker Desktop.
 const NAMES_OF_HOST: [&str; 2] = ["host-gateway", "host.docker.internal"];
 
-/// `own_subnets` belong to the run, and so do the ports of their gateways. Says whether a port stays
-/// because `shared` lists it.
+/// `own_subnets` belong to the run, and so do the ports of their gateways. Says whether a port
+/// stays because `shared` lists it.
 pub(super) fn make_private(
     config: &mut Value,
     own_subnets: &[IpNet],

@@ -1,7 +1,7 @@
 //! `run --dry-run` of a Compose project. Nothing is created.
 
 use super::compose_file::{UNSTARTED, check_file, program};
-use super::storage::SharedMounts;
+use super::shared::SharedMounts;
 use super::{no_services, project};
 use checkers_core::reason::Reason;
 use harness_config::CaseSpec;
@@ -33,7 +33,7 @@ pub(super) fn of_project(
     }
     match program() {
         Some(program) => {
-            _ = project::resolve(&program, file, UNSTARTED, nodes, &SharedMounts::of(system))?
+            project::resolve(&program, file, UNSTARTED, nodes, &SharedMounts::of(system))?;
         }
         None => warnings.warn(
             Reason::Unsupported,

@@ -10,45 +10,14 @@
 //!
 //! Subnets are in [`super::subnets`], and published ports in [`super::ports`].
 
-use super::compose_config::{ProjectError, replica_count, writable_source};
+use super::compose_config::{
+    NAMESPACE_KEYS, ProjectError, networks_of, replica_count, writable_source,
+};
+use super::tree::{entries, entries_mut, items, push, remove, rewrite_strings};
 use serde_json::{Map, Value, json};
 use std::collections::BTreeMap;
 use targets_docker::compose::REPLICA_LABELS;
 use targets_docker::project::{IMAGE_LABEL, LABEL};
-
-/// The keys that can name a namespace of another container, as `service:NAME` or `container:NAME`.
-const NAMESPACE_KEYS: [&str; 3] = ["network_mode", "pid", "ipc"];
-
-pub(super) fn entries(table: &Value) -> impl Iterator<Item = (&String, &Value)> {
-    table.as_object().into_iter().flatten()
-}
-
-pub(super) fn entries_mut(table: &mut Value) -> impl Iterator<Item = (&String, &mut Value)> {
-    table.as_object_mut().into_iter().flatten()
-}
-
-pub(super) fn items(list: &Value) -> impl Iterator<Item = &Value> {
-    list.as_array().into_iter().flatten()
-}
-
-pub(super) fn remove(table: &mut Value, key: &str) -> Option<Value> {
-    table.as_object_mut()?.remove(key)
-}
-
-/// Adds to a list that may be missing.
-pub(super) fn push(list: &mut Value, item: Value) {
-    *list = items(list).cloned().chain([item]).collect();
-}
-
-/// Changes every string in a value.
-pub(super) fn rewrite_strings(value: &mut Value, rewrite: &mut dyn FnMut(&str) -> String) {
-    match value {
-        Value::String(text) => *text = rewrite(text),
-        Value::Array(items) => items.iter_mut().for_each(|it| rewrite_strings(it, rewrite)),
-        Value::Object(fields) => fields.values_mut().for_each(|it| rewrite_strings(it, rewrite)),
-        Value::Null | Value::Bool(_) | Value::Number(_) => {}
-    }
-}
 
 /// Sets an entry of `labels` or `environment`, which may be a table or a list.
 pub(super) fn set_variable(table: &mut Value, name: &str, value: &str) {
@@ -65,27 +34,6 @@ fn is_external(definition: &Value) -> bool {
 /// Whether `shared` lists a network or a volume, by its key or by its name in the engine.
 pub(super) fn is_listed(shared: &[String], key: &str, definition: &Value) -> bool {
     shared.iter().any(|name| name == key || definition["name"] == *name)
-}
-
-/// The keys of the networks that a service joins.
-pub(super) fn networks_of(service: &Value) -> Vec<String> {
-    let named = Vec::from_iter(entries(&service["networks"]).map(|(key, _)| key.clone()));
-    match named.is_empty() && service["network_mode"].is_null() {
-        true => vec!["default".to_owned()],
-        false => named,
-    }
-}
-
-/// The services that one needs in order to start.
-pub(super) fn dependencies(service: &Value) -> Vec<String> {
-    let texts = |key: &'static str| items(&service[key]).filter_map(Value::as_str);
-    let namespaces =
-        NAMESPACE_KEYS.iter().filter_map(|key| service[key].as_str()?.strip_prefix("service:"));
-    let providers = texts("volumes_from").filter(|it| !it.starts_with("container:"));
-    let providers = providers.map(|it| it.trim_start_matches("service:"));
-    let referenced = texts("links").chain(providers).filter_map(|it| it.split(':').next());
-    let declared = entries(&service["depends_on"]).map(|(name, _)| name.as_str());
-    declared.chain(namespaces).chain(referenced).map(str::to_owned).collect()
 }
 
 /// Refuses what would let the services change something outside of their project. Says whether they

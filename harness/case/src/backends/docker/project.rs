@@ -13,8 +13,10 @@ use super::compose_config::{check_nodes, keys, retain_started, service_of};
 use super::compose_file::{active_profiles, check_file, program, read_config};
 use super::kept_projects::{KeptProject, ProjectLayout, Slot};
 use super::overlay::{BackedVolume, ContainerLayout, Overlay};
-use super::private::{self, entries_mut};
-use super::storage::{self, SharedMounts};
+use super::private;
+use super::shared::SharedMounts;
+use super::storage;
+use super::tree::{entries_mut, remove};
 use super::{owner, ports, subnets, variables};
 use harness_config::exit::Failure;
 use harness_config::terminal::output::tell;
@@ -224,7 +226,7 @@ impl Project {
     ) -> Result<Vec<ContainerLayout>, Failure> {
         // Compose 1 would wait for a job to complete, although it has only created it.
         for (_, service) in entries_mut(&mut config["services"]) {
-            private::remove(service, "depends_on");
+            remove(service, "depends_on");
         }
         self.overlay.reset(config).map_err(failed)?;
         // Merely creating a container fills an empty volume with the files of its image.

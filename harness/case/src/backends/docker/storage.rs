@@ -4,10 +4,10 @@ use super::compose_config::{ProjectError, keys, writes_to};
 use super::kept_projects::{ProjectLayout, runs_of_search};
 use super::mount_plan::{MountPlan, is_kernel_interface};
 use super::overlay::{BackedVolume, ContainerLayout, Overlay, real_path};
+use super::shared::SharedMounts;
 use super::subnets::files_that_name;
 use harness_config::CaseSpec;
 use harness_config::exit::Failure;
-use harness_config::system_file::SystemUnderTest;
 use harness_config::terminal::output::tell;
 use harness_config::terminal::screen::harmless_sentence;
 use serde_json::Value;
@@ -19,31 +19,6 @@ use targets_docker::engine::Engine;
 
 pub(super) const REMEDY: &str = "mount it read-only (:ro), or replace it with a named volume; to \
     let runs change it, list it in `shared` under [mounts] in the system file";
-
-/// `shared` of `[mounts]`: each entry is a path, a published port, or the name of a volume, a network
-/// or a container.
-#[derive(Debug, Default)]
-pub(super) struct SharedMounts {
-    pub(super) names: Vec<String>,
-    pub(super) paths: Vec<PathBuf>,
-    /// The whole description, whose addresses the project has to keep.
-    pub(super) system_file: String,
-    /// `no-data` of the same table.
-    have_no_data: bool,
-}
-
-impl SharedMounts {
-    pub(super) fn of(system: SystemUnderTest) -> Self {
-        let Some(config) = system.configuration else { return Self::default() };
-        let names = config.description.shared_mounts().to_vec();
-        Self {
-            paths: names.iter().map(|it| real_path(&config.folder.join(it))).collect(),
-            names,
-            system_file: serde_json::json!(config.description).to_string(),
-            have_no_data: config.description.mounts_have_no_data(),
-        }
-    }
-}
 
 /// Finds the volumes with storage of their own, and refuses one that the services would change.
 pub(super) fn backed_volumes(

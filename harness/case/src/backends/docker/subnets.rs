@@ -3,8 +3,9 @@
 //! Their addresses are replaced in the configuration and in mounted files. A subnet stays if
 //! something names it that cannot be changed, such as the sources of an image.
 
-use super::private::{entries, entries_mut, is_listed, items, rewrite_strings};
-use super::storage::SharedMounts;
+use super::private::is_listed;
+use super::shared::SharedMounts;
+use super::tree::{entries, entries_mut, items, rewrite_strings};
 use harness_config::exit::Failure;
 use harness_config::terminal::screen::harmless_sentence;
 use ipnet::{IpNet, Ipv4Net};

@@ -5,9 +5,9 @@ mod doctor;
 mod guard;
 mod roles;
 
+use super::grants::Grants;
 use super::guard::{Finding, require_healthy};
 use super::{Backend, Launch, Preparation, Site};
-use crate::gate::Grants;
 use cluster_file::{Allowed, ClusterFile};
 use guard::{NamespaceGuard, Pods};
 use harness_config::CaseSpec;

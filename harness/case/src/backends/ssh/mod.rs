@@ -9,9 +9,9 @@ mod preview;
 mod recovery;
 mod unused_grants;
 
+use super::grants::Grants;
 use super::guard::Finding;
 use super::{Backend, Launch, Preparation, Preview};
-use crate::gate::Grants;
 use connect::{connect, reach};
 use harness_config::CaseSpec;
 use harness_config::exit::{Ending, Failure};

@@ -35,7 +35,8 @@ pub enum CopyError {
     NoResult(String),
 }
 
-/// Copies each source, translates the addresses in its text files, and returns the path of its copy on the engine's host.
+/// Copies each source, translates the addresses in its text files, and returns the path of its copy
+/// on the engine's host.
 ///
 /// # Errors
 /// The sources are too large or unreadable. What was created is removed with the project.
