@@ -3,6 +3,8 @@
 
 pub use targets::external::greeting::look;
 
+use crate::test_data::FIRST_KEY;
+use checkers_core::history::Op;
 use harness_case::TestCase;
 use harness_config::exit::Failure;
 use harness_config::terminal::screen::harmless_sentence;
@@ -11,8 +13,17 @@ use std::net::SocketAddr;
 use std::path::Path;
 use std::sync::Arc;
 use targets::external::greeting::await_answers_to;
+use targets_core::fresh_keys::with_keys_from;
 use targets_core::remote_client::ClientOptions;
 use targets_core::system::ClientSeat;
+
+/// A request that changes nothing. In a cluster that outlives the run, key 0 may be somebody
+/// else's.
+pub fn first_read(case: &TestCase) -> Option<Op> {
+    let interface = case.client_interface();
+    let read = look(interface)?;
+    Some(if case.outlives_run() { with_keys_from(*FIRST_KEY, interface, &read) } else { read })
+}
 
 /// Asks until every node has answered something, and one of them what was asked: others may not
 /// lead. Must run in the clients' network.
@@ -26,7 +37,7 @@ pub fn greet(
     interrupted: &dyn Fn() -> bool,
 ) -> Result<(), Failure> {
     let interface = case.client_interface();
-    let Some(op) = look(interface) else { return Ok(()) };
+    let Some(op) = first_read(case) else { return Ok(()) };
     let options = ClientOptions { op_timeout: case.spec.op_timeout, ..Default::default() };
     let seat = ClientSeat { interface, addresses, options, log, tap: None };
     let nodes = case.initial_client_nodes();

@@ -26,34 +26,40 @@ impl FreshKeys {
     pub fn new(client: AnyClient, interface: Interface, first: i64) -> Self {
         Self { client, interface, first }
     }
+}
 
-    /// The operation or the result with every key moved.
-    fn moved(&self, key: Option<i64>, value: &Datum, by: i64) -> (Option<i64>, Datum) {
-        match self.interface {
-            Interface::Txn | Interface::Commit | Interface::Topic => {}
-            Interface::Kv if key.is_none() => {}
-            // Its operations have no key, so all ids of a run are counted under its first one.
-            Interface::Ids => return (Some(self.first), value.clone()),
-            Interface::Broadcast => return (key, moved_messages(value, by)),
-            _ => return (key.map(|key| key + by), value.clone()),
-        }
-        let (mut key, mut json) = (key, value.to_json());
-        if self.interface == Interface::Commit {
-            // A number of a transaction, alone or before what is said of it.
-            let number = if json.is_array() { json.get_mut(0) } else { Some(&mut json) };
-            if let Some(number) = number
-                && let Some(known) = number.as_i64()
-            {
-                *number = Value::from(known + by);
-            }
-        } else {
-            self.interface.rename_keys(&mut key, &mut json, &mut |key, _| key.saturating_add(by));
-        }
-        if self.interface == Interface::Topic {
-            move_polled(&mut json, by);
-        }
-        (key, Datum::from_json(json))
+/// The request for key `first` in place of zero, and so on.
+pub fn with_keys_from(first: i64, interface: Interface, op: &Op) -> Op {
+    let (key, value) = moved(interface, op.key, &op.value, first);
+    Op { f: op.f, key, value }
+}
+
+/// The operation or the result with every key moved.
+fn moved(interface: Interface, key: Option<i64>, value: &Datum, by: i64) -> (Option<i64>, Datum) {
+    match interface {
+        Interface::Txn | Interface::Commit | Interface::Topic => {}
+        Interface::Kv if key.is_none() => {}
+        // Its operations have no key, so all ids of a run are counted under its first one.
+        Interface::Ids => return (Some(by), value.clone()),
+        Interface::Broadcast => return (key, moved_messages(value, by)),
+        _ => return (key.map(|key| key + by), value.clone()),
     }
+    let (mut key, mut json) = (key, value.to_json());
+    if interface == Interface::Commit {
+        // A number of a transaction, alone or before what is said of it.
+        let number = if json.is_array() { json.get_mut(0) } else { Some(&mut json) };
+        if let Some(number) = number
+            && let Some(known) = number.as_i64()
+        {
+            *number = Value::from(known + by);
+        }
+    } else {
+        interface.rename_keys(&mut key, &mut json, &mut |key, _| key.saturating_add(by));
+    }
+    if interface == Interface::Topic {
+        move_polled(&mut json, by);
+    }
+    (key, Datum::from_json(json))
 }
 
 /// A broadcast has no keys, so its messages are moved. Those of earlier runs are left out.
@@ -86,11 +92,11 @@ fn of_this_run(number: i64, by: i64) -> Option<i64> {
 
 impl Client for FreshKeys {
     async fn invoke(&mut self, node: NodeId, op: &Op) -> Outcome {
-        let (key, value) = self.moved(op.key, &op.value, self.first);
-        match self.client.invoke(node, &Op { f: op.f, key, value }).await {
+        let request = with_keys_from(self.first, self.interface, op);
+        match self.client.invoke(node, &request).await {
             // The result of a register has no keys.
-            Outcome::Ok(result) if self.interface != Interface::Kv || key.is_none() => {
-                Outcome::Ok(self.moved(None, &result, -self.first).1)
+            Outcome::Ok(result) if self.interface != Interface::Kv || request.key.is_none() => {
+                Outcome::Ok(moved(self.interface, None, &result, -self.first).1)
             }
             other => other,
         }

@@ -5,13 +5,13 @@ use harness_case::TestCase;
 use harness_config::exit::Failure;
 use harness_config::terminal::activity::Activity;
 use harness_config::terminal::screen::harmless_sentence;
+use harness_run::greeting::first_read;
 use std::net::SocketAddr;
 use std::path::Path;
 use std::sync::Arc;
 use targets::external::SystemFile;
-use targets::external::greeting::{await_answers_to, look};
+use targets::external::greeting::await_answers_to;
 use targets_clients::drivers::VERSION;
-use targets_core::interfaces::Interface;
 use targets_core::remote_client::ClientOptions;
 use targets_core::system::ClientSeat;
 
@@ -37,7 +37,7 @@ pub(super) fn check(
     let Some(file) = file.filter(|file| file.runs_already()) else { return Ok(None) };
     let interface = case.client_interface();
     let request = addresses.ok_or(WhyNotTested::Unreachable).and_then(|addresses| {
-        read_only_request(file, interface).map(|request| (addresses, request))
+        read_only_request(file, first_read(case)).map(|request| (addresses, request))
     });
     let (addresses, request) = match request {
         Ok(found) => found,
@@ -57,13 +57,13 @@ pub(super) fn check(
     }
 }
 
-fn read_only_request(file: &SystemFile, interface: Interface) -> Result<Op, WhyNotTested> {
+fn read_only_request(file: &SystemFile, read: Option<Op>) -> Result<Op, WhyNotTested> {
     if !file.cluster.setup.is_empty() {
         return Err(WhyNotTested::NeedsSetup);
     }
     let request =
         file.driver().ok().and_then(|driver| match driver.reads_may_write(&file.client) {
-            false => look(interface),
+            false => read,
             true => {
                 driver.finds_version().then_some(Op { f: VERSION, key: None, value: Datum::Nil })
             }
@@ -75,6 +75,7 @@ fn read_only_request(file: &SystemFile, interface: Interface) -> Result<Op, WhyN
 mod tests {
     use super::{VERSION, read_only_request};
     use harness_config::system_file::SystemUnderTest;
+    use targets::external::greeting::look;
     use targets_core::interfaces::Interface;
 
     #[test]
@@ -97,7 +98,7 @@ mod tests {
             std::fs::write(&path, format!("{system}[client]\n{client}\n")).unwrap();
             let system = SystemUnderTest::find(path.to_str().unwrap()).unwrap();
             let file = &system.configuration.unwrap().description;
-            let request = read_only_request(file, Interface::Kv);
+            let request = read_only_request(file, look(Interface::Kv));
             assert_eq!(request.ok().map(|op| op.f), expected, "{client}");
         }
     }

@@ -130,9 +130,11 @@ impl Planted {
                 .unwrap();
         }
         checkout.write("start.sh", server.start);
+        // A shell is the first process, which a pause from within the container could not stop.
         let suites = concat!(env!("CARGO_MANIFEST_DIR"), "/../suites");
         let service = format!(
-            "image: IMAGE, init: true, command: sh /app/start.sh, environment: [HOME=/tmp], \
+            "image: IMAGE, command: [sh, -c, 'sh /app/start.sh; exit'], \
+             environment: [HOME=/tmp], \
              volumes: [MOUNTS, '{suites}:/suites:ro']"
         );
         checkout.write("compose.yml", &format!("services: {{ db: {{ {service} }} }}"));

@@ -111,7 +111,7 @@ fn compose_finds_its_files_and_their_credentials_are_masked() {
     );
     let (code, text) = tribunal(checkout.path(), &["run"]);
     let log =
-        fs::read_to_string(checkout.path().join("store/latest/nodes/n1/stderr.log")).expect(&text);
+        fs::read_to_string(checkout.path().join("store/latest/nodes/db/stderr.log")).expect(&text);
     assert!(code == 0 && log.contains("settings: ***"), "{text}\n{log}");
 }
 

@@ -18,8 +18,8 @@ class Handler(BaseHTTPRequestHandler):
         with lock:
             total += (self.path == "/next") * (1 + is_broken)
             if is_broken and self.path == "/next": print("ALARM wrong total", flush=True)
-            link = f"/more?page_token=after-{name if is_broken else 'first'}"
-            body = json.dumps({"link": link} if self.path == "/link" else {"total": total}).encode()
+            link = f"/more?page_token=after-{name if is_broken and total > 1000 else 'first'}"
+            body = json.dumps({"link": link, "used": total > 1000} if self.path == "/link" else {"total": total}).encode()
         self.send_response(200)
         self.send_header("Content-Length", len(body))
         self.end_headers()
