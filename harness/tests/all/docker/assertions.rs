@@ -86,7 +86,7 @@ fn failed_assertions_of_commands_and_services_fail_a_run() {
     // The services of a project that runs already were not told where to write.
     furnish(directory, &image, holds, &[("singleton_driver_check", holds)]);
     compose(directory, &["up", "-d"]).expect("it comes up");
-    let (code, text) = run(directory, &[]);
+    let (code, text) = run(directory, &["--running-project"]);
     compose(directory, &["down", "--timeout", "0"]);
     assert_eq!(code, 0, "{text}");
     assert!(text.contains("assertions inside db are not collected"), "{text}");

@@ -63,6 +63,7 @@ fn both_streams_of_a_service_are_kept_for_this_run_and_masked() {
     let run = || {
         let mut command = Command::new(env!("CARGO_BIN_EXE_tribunal"));
         command.args(["run", "--faults", "none", "--time", "1s", "--rate", "10", "--settle", "0s"]);
+        command.arg("--running-project");
         command.current_dir(path).env("JAR_KEY", SECRET).env_remove("TRIBUNAL_STORE");
         command.output().unwrap()
     };

@@ -100,7 +100,8 @@ fn a_server_in_another_language_is_on_trial_in_containers() {
     compose(folder.path(), &["up", "-d"]).expect("the services come up");
     let system = "compose = \"compose.yml\"\nservices = [\"a\", \"b\", \"c\"]";
     describe(folder.path(), system, HTTP);
-    let run = |faults: &str| tribunal(folder.path(), &["run", "--faults", faults]);
+    let run =
+        |faults: &str| tribunal(folder.path(), &["run", "--running-project", "--faults", faults]);
     let (first, again) = (run("kill-one,partition-node"), run("none"));
     compose(folder.path(), &["down", "--timeout", "0"]);
     assert_eq!(first.0, 0, "{}", first.1);

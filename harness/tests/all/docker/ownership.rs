@@ -134,7 +134,7 @@ impl Planted {
         let suites = concat!(env!("CARGO_MANIFEST_DIR"), "/../suites");
         let service = format!(
             "image: IMAGE, command: [sh, -c, 'sh /app/start.sh; exit'], \
-             environment: [HOME=/tmp], \
+             environment: [HOME=/tmp], cap_add: [SYS_PTRACE], \
              volumes: [MOUNTS, '{suites}:/suites:ro']"
         );
         checkout.write("compose.yml", &format!("services: {{ db: {{ {service} }} }}"));
@@ -179,24 +179,21 @@ impl Planted {
     }
 }
 
-fn every_workload_leaves_the_data(server: &'static Server) {
+/// `place` is a position in [`Planted::files`].
+fn every_workload_leaves_the_data(server: &'static Server, place: usize) {
     let Some(planted) = Planted::start(server) else { return };
-    for mut file in planted.files() {
-        let mut verdicts = 0;
-        for interface in Interface::ALL {
-            file["system"].as_table_mut().unwrap().insert("serves".into(), interface.name().into());
-            planted.checkout.write("tribunal.toml", &file.to_string());
-            // A file is refused before it reaches the server if its client lacks the workload.
-            let workloads = workloads::catalogue::all().filter(|it| it.interface == interface);
-            for workload in workloads {
-                let (code, text) = planted.run(&file, &["run", "--workload", workload.name]);
-                assert!([0, 2, 64].contains(&code), "{} {}: {text}", server.client, workload.name);
-                verdicts += usize::from(code != 64);
-            }
+    let (mut file, mut verdicts) = (planted.files()[place].clone(), 0);
+    for interface in Interface::ALL {
+        file["system"].as_table_mut().unwrap().insert("serves".into(), interface.name().into());
+        // A file is refused before it reaches the server if its client lacks the workload.
+        for workload in workloads::catalogue::all().filter(|it| it.interface == interface) {
+            let (code, text) = planted.run(&file, &["run", "--workload", workload.name]);
+            assert!([0, 2, 64].contains(&code), "{} {}: {text}", server.client, workload.name);
+            verdicts += usize::from(code != 64);
         }
-        assert!(verdicts > 0, "{} has no workload", server.client);
-        planted.assert_unchanged(server.client);
     }
+    assert!(verdicts > 0, "{} has no workload", server.client);
+    planted.assert_unchanged(server.client);
 }
 
 #[test]
@@ -209,8 +206,13 @@ fn every_client_has_a_server_here_or_is_refused() {
 }
 
 #[test]
-fn no_workload_of_any_client_changes_planted_data() {
-    SERVERS.iter().for_each(every_workload_leaves_the_data);
+fn no_workload_of_any_client_changes_the_data_of_a_running_project() {
+    SERVERS.iter().for_each(|server| every_workload_leaves_the_data(server, 0));
+}
+
+#[test]
+fn no_workload_of_any_client_changes_the_data_of_an_ssh_service() {
+    SERVERS.iter().for_each(|server| every_workload_leaves_the_data(server, 1));
 }
 
 /// The path of every table of the schema that can be marked as safe, with a key that sends

@@ -22,7 +22,7 @@ fn a_dry_run_refuses_a_project_that_a_run_would_refuse() {
     }
     let directory = tempfile::tempdir().unwrap();
     for (node, service, expected, reason) in [
-        ("db", "image: absent, profiles: [test]", 0, "a temporary project"),
+        ("db", "image: absent, profiles: [test]", 0, "a private copy"),
         ("bd", "image: absent", 64, "unknown service"),
         ("db-2", "image: absent", 10, "replica count"),
         ("db", "imgae: absent", 10, "config` failed"),
@@ -48,7 +48,7 @@ fn a_dry_run_that_cannot_check_the_project_has_a_warning() {
 }
 
 #[test]
-fn an_image_is_removed_with_its_temporary_project_unless_the_file_names_it() {
+fn an_image_is_removed_with_its_temporary_project() {
     if !(require_docker() && require_compose()) {
         return;
     }
@@ -56,7 +56,7 @@ fn an_image_is_removed_with_its_temporary_project_unless_the_file_names_it() {
         (tempfile::tempdir().unwrap(), format!("tribunal-test-built-{}", std::process::id()));
     fs::write(directory.path().join("Dockerfile"), format!("FROM scratch\nLABEL {name}=1\n"))
         .unwrap();
-    for (image, expected) in [(String::new(), ""), (format!(", image: {name}"), name.as_str())] {
+    for image in [String::new(), format!(", image: {name}")] {
         describe(directory.path(), "db", &format!("build: ., command: /absent{image}"));
         let (code, text) = tribunal(directory.path(), &["run", "--faults", "none"]);
         let filter = format!("--filter=label={name}");
@@ -65,8 +65,8 @@ fn an_image_is_removed_with_its_temporary_project_unless_the_file_names_it() {
             docker(&["rmi", id]);
         }
         // The image was built, and only the start of its container failed.
-        assert!(code == 10 && text.contains("up --detach"), "{text}");
+        assert!(code == 10 && text.contains("the service db could not be started"), "{text}");
         // Layers without a tag are the build cache.
-        assert_eq!(left.replace("<none>", "").trim(), expected);
+        assert_eq!(left.replace("<none>", "").trim(), "");
     }
 }

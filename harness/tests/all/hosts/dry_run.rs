@@ -11,13 +11,14 @@ fn a_dry_run_tests_the_login_and_changes_nothing() {
     let system = staging.read("redis.toml").replace("{ip}", ":{env:PASSWORD}@{ip}");
     staging.write("redis.toml", &system);
     let run = |password: &str, flag: &str| {
-        let mut command = staging.tribunal(&["run", "redis.toml", "--on", "ssh:a", flag]);
+        let mut command =
+            staging.tribunal(&["run", "redis.toml", "--on", "ssh:a", "--faults=none", flag]);
         let output = command.env("PASSWORD", password).output().expect("it starts");
         let text = said(&output);
         assert!(!text.contains("sesame"), "{text}");
         (output.status.code(), text)
     };
-    for flag in ["--dry-run", "--faults=none"] {
+    for flag in ["--dry-run", "--time=1s"] {
         let (code, text) = run("shut-sesame", flag);
         assert!(code == Some(10) && text.contains("WRONGPASS"), "{flag}: {text}");
     }

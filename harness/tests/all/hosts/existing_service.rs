@@ -211,7 +211,7 @@ fn with_the_wrong_process(fault: &str, state: &str) {
     let system = format!(
         "[system]\nname = 'kv'\nruns = 'sleep'\nready = 8080\n\
          restart = 'setsid -f sleep 60 >/dev/null 2>&1'\n\
-         [client]\nprogram = 'python3 {SERVERS}/client.py {{ip}}:8080'\n"
+         [client]\nprogram = 'python3 {SERVERS}/client.py {{ip}}:8080'\nsafe = true\n"
     );
     staging.write("kv.toml", &system);
     let flags = "--scenario faults.txt --time 5m --rate 20 --clients 2 --op-timeout 5s";

@@ -58,8 +58,12 @@ fn a_port_selects_one_of_two_namesakes_and_a_valid_run_removes_its_keys() {
     staging.start_redis("a", "0.0.0.0", 6379);
     staging.start_redis("a", "0.0.0.0", 6380);
     assert_eq!(redis_cli("a", "set precious 1"), "OK");
-    staging.write("redis.toml", &(staging.read("redis.toml").replace("'redis-server'", "'port:6379'")
-        + "[faults.idle]\nrun = 'redis-cli config set hz 1'\nundo = 'redis-cli config set hz 10'\n"));
+    staging.write(
+        "redis.toml",
+        &(staging.read("redis.toml").replace("'redis-server'", "'port:6379'")
+            + "[faults.idle]\nsafe = true\nrun = 'redis-cli config set hz 1'\n\
+           undo = 'redis-cli config set hz 10'\n"),
+    );
     staging.write(
         "hosts.toml",
         "hosts = ['a']\nfaults = ['pause', 'commands']\nlogs = 'echo since {start}'\n",

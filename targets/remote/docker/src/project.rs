@@ -162,12 +162,18 @@ pub struct FailedContainer {
     pub last_output: String,
 }
 
+/// Why the engine could not start a container, such as a missing program.
+fn start_error(state: &Value) -> Option<&str> {
+    state["Error"].as_str().filter(|error| !error.is_empty())
+}
+
 /// The container of a project that has failed first, if any has.
 ///
 /// # Errors
 /// The engine does not answer.
 pub fn first_failure(engine: &Engine, name: &str) -> Result<Option<FailedContainer>, EngineError> {
     let failure = |state: &Value| match (state["Status"].as_str(), state["ExitCode"].as_i64()) {
+        _ if start_error(state).is_some() => Some("could not be started".to_owned()),
         (Some("exited" | "restarting"), Some(code @ 1..)) => {
             Some(format!("exited with code {code}"))
         }
@@ -177,6 +183,10 @@ pub fn first_failure(engine: &Engine, name: &str) -> Result<Option<FailedContain
     let failed = containers.iter().filter_map(|it| Some((it, failure(&it["State"])?)));
     let first = failed.min_by_key(|(it, _)| it["State"]["FinishedAt"].as_str());
     let Some((container, state)) = first else { return Ok(None) };
+    let service = compose::service_of(&container["Config"]).0.to_owned();
+    if let Some(error) = start_error(&container["State"]) {
+        return Ok(Some(FailedContainer { service, state, last_output: error.to_owned() }));
+    }
     let id = container["Id"].as_str().unwrap_or_default();
     let path = format!("/containers/{id}/logs?stdout=1&stderr=1&tail={LAST_LINES}");
     let mut log = engine.send("read a log", "GET", &path, "text/plain", &[])?.body;
@@ -187,7 +197,7 @@ pub fn first_failure(engine: &Engine, name: &str) -> Result<Option<FailedContain
         false => copy_streams(log, &mut output, &mut errors),
     };
     Ok(Some(FailedContainer {
-        service: compose::service_of(&container["Config"]).0.to_owned(),
+        service,
         state,
         last_output: String::from_utf8_lossy(&[output, errors].concat()).into_owned(),
     }))
