@@ -30,6 +30,11 @@ pub fn commit_of_job() -> Option<(&'static str, String)> {
     named.filter(|(_, commit)| !commit.is_empty())
 }
 
+/// Either hash may be abbreviated.
+pub fn is_same_commit(one: &str, other: &str) -> bool {
+    one.starts_with(other) || other.starts_with(one)
+}
+
 pub fn host_name() -> Option<String> {
     Some(fs::read_to_string("/proc/sys/kernel/hostname").ok()?.trim().to_owned())
 }

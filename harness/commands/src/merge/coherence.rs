@@ -4,6 +4,7 @@
 //! to be of one commit, and the shards of a suite have to divide the same tests in the same way.
 
 use harness_config::shard::Shard;
+use harness_store::origin::is_same_commit;
 use reports::suite::SuiteFacts;
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -70,12 +71,12 @@ fn check_commits(
     let mut commits =
         parts.iter().filter_map(|(directory, facts)| Some((*directory, facts.commit()?)));
     let Some((first, commit)) = commits.next() else { return Ok(()) };
-    if let Some((other, its_commit)) = commits.find(|(_, it)| *it != commit) {
+    if let Some((other, its_commit)) = commits.find(|(_, it)| !is_same_commit(it, commit)) {
         let why = Difference::Commits(commit.to_owned(), its_commit.to_owned());
         return Err(Mismatch::Parts { one: first.into(), other: other.into(), why });
     }
     // A shard that never started leaves the results that were restored for its history.
-    match job.filter(|(_, wanted)| wanted != commit) {
+    match job.filter(|(_, wanted)| !is_same_commit(wanted, commit)) {
         Some((variable, wanted)) => {
             Err(Mismatch::Outdated { part: first.into(), commit: commit.into(), variable, wanted })
         }

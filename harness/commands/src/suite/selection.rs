@@ -7,6 +7,9 @@ use harness_case::suite::filter::Filter;
 use harness_case::suite::{self, Test};
 use harness_config::exit::Failure;
 use harness_config::shard::Shard;
+use harness_config::terminal::output::tell;
+use harness_config::terminal::screen::harmless;
+use harness_store::origin;
 use reports::suite::{Outcome, SuiteFacts, TestFacts};
 use std::collections::BTreeMap;
 
@@ -64,7 +67,7 @@ pub(super) fn chosen(args: &SuiteArgs) -> Result<Selection, Failure> {
     let of_shard = |at: usize| at as u64 % args.shard.of == args.shard.part;
     let tests: Vec<Test> = tests.filter(|(at, _)| of_shard(*at)).map(|(_, test)| test).collect();
     let (tests, kept) = match last {
-        Some(last) => failed(tests, last)?,
+        Some(last) => failed(tests, of_this_commit(last))?,
         None => (tests, Vec::new()),
     };
     Ok(Selection { tests, options, kept, profile, shard, checksum })
@@ -73,6 +76,21 @@ pub(super) fn chosen(args: &SuiteArgs) -> Result<Selection, Failure> {
 fn checksum_of(tests: &[Test]) -> u32 {
     let settings = Vec::from_iter(tests.iter().map(|it| (&it.name, &it.words, &it.expect)));
     crc32fast::hash(serde_json::json!(settings).to_string().as_bytes())
+}
+
+/// What passed on another commit says nothing about this one, so it counts as not run.
+fn of_this_commit(mut last: SuiteFacts) -> SuiteFacts {
+    let current = origin::known().into_iter().find(|(name, _)| name == origin::COMMIT);
+    if let Some((earlier, (_, current))) = last.commit().zip(current)
+        && !origin::is_same_commit(earlier, &current)
+    {
+        tell(&format!("tribunal: the results of commit {} are not kept", harmless(earlier)));
+        for test in &mut last.tests {
+            test.outcome = Outcome::Skipped;
+            (test.verdict, test.why, test.report) = (None, None, None);
+        }
+    }
+    last
 }
 
 /// Of these tests the ones that the last suite could not show to be as expected. They keep their

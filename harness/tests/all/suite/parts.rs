@@ -119,6 +119,11 @@ fn results_that_do_not_belong_together_are_refused() {
         assert!(!folder.join("merged").exists());
     }
     assert!(at_commit("new", "merge first second --out merged").status.success());
+
+    // All tests of `old` have passed, but not on this commit.
+    let output = at_commit("new", "suite --filter kept --rerun-failed --out old");
+    assert!(output.status.success(), "{output:?}");
+    assert!(String::from_utf8_lossy(&output.stderr).contains("commit old are not kept"));
 }
 
 #[test]
