@@ -74,9 +74,23 @@ impl QuotationMask {
         Self(Secrets::new(values).unwrap_or_default())
     }
 
+    /// A string that is quoted whole gets its label, so that two which differ still look different.
     pub fn apply(&self, sentence: &str) -> String {
         let pieces = sentence.split("...").map(|it| self.0.mask_with_credentials(it, End::Cut));
-        Vec::from_iter(pieces).join("...")
+        let masked = Vec::from_iter(pieces).join("...");
+        // A secret may itself contain a quotation mark.
+        if masked.matches('"').count() != sentence.matches('"').count() {
+            return masked;
+        }
+        let with_label = |(position, (part, shown)): (usize, (&str, &str))| {
+            let is_whole_quotation = position % 2 == 1 && !part.contains("...");
+            match is_whole_quotation && part != shown {
+                true => format!("{shown}#{}", label_of(&part.into())),
+                false => shown.to_owned(),
+            }
+        };
+        let parts = sentence.split('"').zip(masked.split('"'));
+        Vec::from_iter(parts.enumerate().map(with_label)).join("\"")
     }
 }
 
@@ -97,6 +111,13 @@ mod tests {
             proptest::prop_assert_eq!(masked(link(&one)) == masked(link(&other)), one == other);
             proptest::prop_assert!(!masked(link(&one)).to_string().contains(['a', 'b']));
         }
+    }
+
+    #[test]
+    fn a_sentence_quotes_a_string_as_the_history_has_it() {
+        let [one, other] = ["/?token=one", "/?token=other"].map(Value::from);
+        let sentence = QuotationMask::new([].into_iter()).apply(&format!("{one}, but {other}"));
+        assert_eq!(sentence, format!("{}, but {}", masked(one), masked(other)));
     }
 
     #[test]
