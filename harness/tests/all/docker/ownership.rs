@@ -281,6 +281,15 @@ fn whatever_could_destroy_planted_data_is_refused_with_its_line() {
         }
     }
     assert!(refusals > places.len(), "{refusals} refusals for {places:?}");
+    for (pool, send) in [("key", "DELETE /orders/{key}"), ("order", "PUT /orders/{order}/{key}")] {
+        let operations = json!({ "change": { "keyed": true, "send": send } });
+        let pools = json!({ pool: "1..9" });
+        let workload = json!({ "checker": "true", "pools": pools, "operations": operations });
+        let mut file = insert(&planted.files()[0], &["workload".into()], &workload);
+        file["client"].as_table_mut().unwrap().retain(|key, _| key == "http");
+        let (code, text) = planted.run(&file, &["run"]);
+        assert!(code == 64 && text.contains("that the run does not own"), "{send}: {text}");
+    }
     planted.assert_unchanged("a refused file");
     // The control: the mark lets the same step through.
     let setup = json!({ "request": "POST /reset", "safe": true });

@@ -40,17 +40,34 @@ pub fn has_safe_method(request: &str) -> bool {
     matches!(request.split(' ').next(), Some("GET" | "HEAD" | "OPTIONS"))
 }
 
-/// Whether a request names what it acts on by one of these placeholders. One in its query or its
-/// body counts only if its path draws nothing else, as that of `DELETE /orders/{value}` does.
-pub fn is_addressed_by(placeholders: &[String], request: &str, body: Option<&str>) -> bool {
-    let has_one = |text: &str| {
-        let text = text.replace("{{", "");
-        placeholders.iter().any(|placeholder| text.contains(placeholder))
-    };
+/// The placeholders of a text whose values change from one request to the next, in order.
+fn drawn_placeholders(text: &str, fresh: &[String]) -> Vec<String> {
+    let text = text.replace("{{", "");
+    let names = text.split('{').skip(1).filter_map(|it| Some(it.split_once('}')?.0));
+    let is_fixed = |it: &String| it.starts_with("{env:") || it.starts_with("{saved:");
+    names
+        .map(|name| format!("{{{name}}}"))
+        .filter(|it| fresh.contains(it) || !is_fixed(it))
+        .collect()
+}
+
+/// Whether `{key}` is all that the address of a request draws. Anything else that a user's workload
+/// draws may name what exists already, as in `PUT /orders/{order}/owner/{key}`.
+pub fn is_addressed_by_key_alone(request: &str) -> bool {
+    let drawn = drawn_placeholders(request, &[]);
+    !drawn.is_empty() && drawn.iter().all(|it| it == "{key}")
+}
+
+/// Whether a request of a bundled workload names what it acts on by a `fresh` placeholder. The body
+/// counts only for `POST`: the other methods act on what their address names (RFC 9110, 9.3).
+fn is_addressed_by(fresh: &[String], request: &str, body: Option<&str>) -> bool {
+    let has_fresh =
+        |text: &str| drawn_placeholders(text, fresh).iter().any(|it| fresh.contains(it));
     let (path, query) = request.split_once('?').unwrap_or((request, ""));
-    let is_fixed =
-        path.split('{').skip(1).all(|it| it.starts_with("env:") || it.starts_with("saved:"));
-    has_one(path) || is_fixed && (has_one(query) || body.is_some_and(has_one))
+    match drawn_placeholders(path, fresh).first() {
+        Some(outermost) => fresh.contains(outermost),
+        None => has_fresh(query) || request.starts_with("POST ") && body.is_some_and(has_fresh),
+    }
 }
 
 /// The placeholders of a function that hold the run's fresh keys or values.
@@ -102,4 +119,27 @@ pub(super) fn of_sequence(
         }
     }
     found
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{is_addressed_by, is_addressed_by_key_alone};
+
+    #[test]
+    fn a_fresh_key_confines_a_request_only_if_it_names_the_resource() {
+        let body = Some(r#"{"key": "{key}", "value": {value}}"#);
+        // The request, and whether it is confined in a bundled workload and in a user's.
+        for (request, expected) in [
+            ("PUT /tenants/{saved:tenant}/kv/{key}", [true, true]),
+            ("DELETE /kv?key={key}", [true, true]),
+            ("PUT /kv/{key}/{value}", [true, false]),
+            ("POST /put", [true, false]),
+            ("PUT /flags", [false, false]),
+            ("PUT /orders/{value}/owner/{key}", [false, false]),
+            ("DELETE /orders/{{key}", [false, false]),
+        ] {
+            let in_bundled = is_addressed_by(&["{key}".to_owned()], request, body);
+            assert_eq!([in_bundled, is_addressed_by_key_alone(request)], expected, "{request}");
+        }
+    }
 }

@@ -5,7 +5,7 @@ use crate::steps::{ClusterSteps, LeaderProbe, Step, shown};
 use crate::{Effects, FaultCommand};
 use targets_clients::description::Ready;
 use targets_clients::drivers::Unconfined;
-use targets_clients::drivers::unconfined::{has_safe_method, is_addressed_by};
+use targets_clients::drivers::unconfined::{has_safe_method, is_addressed_by_key_alone};
 use targets_clients::user_workload::UserOperation;
 use targets_core::interfaces::Interface;
 use targets_core::secrets::mask;
@@ -105,10 +105,9 @@ impl SystemFile {
         let method = request.and_then(|it| it.split(' ').next());
         // A search may be a POST, but no other method that writes is read-only.
         let only_reads = operation.read_only && !matches!(method, Some("PUT" | "PATCH" | "DELETE"));
-        let has_fresh_key = operation.keyed
-            && request.is_some_and(|it| {
-                is_addressed_by(&["{key}".to_owned()], it, operation.body.as_deref())
-            });
+        let is_key_from_pool = self.workload.iter().any(|it| it.pools.contains_key("key"));
+        let has_fresh_key =
+            operation.keyed && !is_key_from_pool && request.is_some_and(is_addressed_by_key_alone);
         operation.safe.unwrap_or(only_reads || has_fresh_key)
     }
 
