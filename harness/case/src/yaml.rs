@@ -2,8 +2,9 @@
 
 use serde_json::Value;
 use std::collections::BTreeMap;
-use yaml_rust2::parser::{Event, Parser};
-use yaml_rust2::{Yaml, YamlLoader};
+use yaml_rust2::parser::{Event, MarkedEventReceiver, Parser};
+use yaml_rust2::scanner::{Marker, TScalarStyle};
+use yaml_rust2::{ScanError, Yaml, YamlLoader};
 
 const DEPTH_MAX: usize = 64;
 const VALUES_MAX: u64 = 200_000;
@@ -21,9 +22,38 @@ pub enum YamlError {
 /// The first document of a text.
 pub fn to_json(text: &str) -> Result<Value, YamlError> {
     check_size(text)?;
-    let documents =
-        YamlLoader::load_from_str(text).map_err(|it| YamlError::Syntax(it.to_string()))?;
-    Ok(documents.into_iter().next().map_or(Value::Null, convert))
+    let invalid = |error: ScanError| YamlError::Syntax(error.to_string());
+    let mut loader = ExactLoader::default();
+    Parser::new_from_str(text).load(&mut loader, true).map_err(invalid)?;
+    match loader.0.documents().first() {
+        Some(document) => Ok(convert(document.clone())),
+        // Only this function reports a repeated key.
+        None => YamlLoader::load_from_str(text).map(|_| Value::Null).map_err(invalid),
+    }
+}
+
+/// Keeps scalars such as `089`, `0o17` and `1.5e3` as they are written. They are numbers in YAML
+/// 1.2, but writers of YAML 1.1, such as Compose 1, leave strings of that form without quotes.
+#[derive(Default)]
+struct ExactLoader(YamlLoader);
+
+impl MarkedEventReceiver for ExactLoader {
+    fn on_event(&mut self, mut event: Event, mark: Marker) {
+        if let Event::Scalar(text, style @ TScalarStyle::Plain, _, None) = &mut event {
+            let is_ambiguous = match Yaml::from_str(text) {
+                Yaml::Integer(number) => number.to_string() != *text,
+                Yaml::Real(_) => {
+                    let is_decimal = text.contains('.') && !text.contains(['e', 'E']);
+                    !is_decimal || text.parse::<serde_json::Number>().is_err()
+                }
+                _ => false,
+            };
+            if is_ambiguous {
+                *style = TScalarStyle::DoubleQuoted;
+            }
+        }
+        self.0.on_event(event, mark);
+    }
 }
 
 fn convert(yaml: Yaml) -> Value {
@@ -34,8 +64,6 @@ fn convert(yaml: Yaml) -> Value {
     match yaml {
         Yaml::String(text) => text.into(),
         Yaml::Integer(number) => number.into(),
-        // Writers of YAML 1.1 leave a string such as `12e34` without quotes.
-        Yaml::Real(text) if !text.contains('.') => text.into(),
         Yaml::Real(_) => yaml.as_f64().into(),
         Yaml::Boolean(value) => value.into(),
         Yaml::Array(items) => items.into_iter().map(convert).collect(),
@@ -81,7 +109,16 @@ pub(crate) fn check_size(text: &str) -> Result<(), YamlError> {
 
 #[cfg(test)]
 mod tests {
-    use super::{YamlError, check_size};
+    use super::{YamlError, check_size, to_json};
+
+    #[test]
+    fn a_scalar_that_may_be_a_string_stays_as_it_is_written() {
+        let read = to_json("[08154711, 0o17, 1.5e3, 12e34, +1, -.5, 17, -1.5]").unwrap();
+        let expected =
+            serde_json::json!(["08154711", "0o17", "1.5e3", "12e34", "+1", "-.5", 17, -1.5]);
+        assert_eq!(read, expected);
+        assert!(to_json("a: 1\na: 2").is_err());
+    }
 
     #[test]
     fn a_file_that_would_exhaust_memory_or_the_stack_is_refused() {

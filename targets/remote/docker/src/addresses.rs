@@ -25,7 +25,8 @@ const PRIVATE_RANGES: [Ipv4Net; 3] = [
 /// The unique local addresses of RFC 4193.
 const UNIQUE_LOCAL: Ipv6Net = Ipv6Net::new_assert(Ipv6Addr::new(0xfd00, 0, 0, 0, 0, 0, 0, 0), 8);
 
-const DRAWS_PER_RANGE: usize = 16;
+/// It is odd, so its multiples visit every subnet of a range.
+const STRIDE: u128 = 40_503;
 
 /// An address or a network. Scripts and patterns leave out the last number, as in `10.5.0.$i`.
 static ADDRESS: LazyLock<Regex> = LazyLock::new(|| {
@@ -94,25 +95,31 @@ impl Translation {
     }
 }
 
-/// Random subnets that could replace this one. Those of its own private range come first, because
-/// settings often trust that whole range.
+/// Subnets that could replace this one, in random order.
+///
+/// Those whose addresses are equally long come first, because a file may store the length of a
+/// text. Among them those of its own private range do, because settings often trust that range.
 pub fn candidates(subnet: IpNet) -> impl Iterator<Item = IpNet> {
-    let mut ranges = match subnet {
-        IpNet::V4(_) => PRIVATE_RANGES.map(IpNet::from).to_vec(),
-        IpNet::V6(_) => vec![UNIQUE_LOCAL.into()],
+    let (mut ranges, step) = match subnet {
+        IpNet::V4(_) => (PRIVATE_RANGES.map(IpNet::from).to_vec(), block(&subnet).prefix_len()),
+        // Only the first group changes, which always has four digits.
+        IpNet::V6(_) => (vec![UNIQUE_LOCAL.into()], subnet.prefix_len().min(16)),
     };
-    ranges.retain(|range| range.prefix_len() <= subnet.prefix_len());
+    ranges.retain(|range| range.prefix_len() <= step);
     ranges.sort_by_key(|range| !range.contains(&subnet));
-    let (random, kept) = (RandomState::new(), bits(block(&subnet).hostmask()));
-    let draws =
-        ranges.into_iter().flat_map(|range| (0..DRAWS_PER_RANGE).map(move |draw| (range, draw)));
-    draws.filter_map(move |(range, draw)| {
-        let drawn =
-            u128::from(random.hash_one((draw, 0))) << 64 | u128::from(random.hash_one((draw, 1)));
-        let network = bits(range.network()) | drawn & bits(range.hostmask()) & !kept;
-        let address = with_bits(subnet.network(), network | bits(subnet.network()) & kept);
-        IpNet::new(address, subnet.prefix_len()).ok()
-    })
+    let (start, shift) = (RandomState::new().hash_one(0), subnet.max_prefix_len() - step);
+    let kept = bits(subnet.network()) & ((1 << shift) - 1);
+    let in_range = move |range: IpNet| {
+        let count = 1_u128 << (step - range.prefix_len());
+        (0..count).map(move |draw| {
+            let position = (u128::from(start) + draw * STRIDE) % count;
+            let address = bits(range.network()) | position << shift | kept;
+            IpNet::new_assert(with_bits(subnet.network(), address), subnet.prefix_len())
+        })
+    };
+    let lengths = |it: &IpNet| [it.network(), it.broadcast()].map(|end| end.to_string().len());
+    let (all, wanted) = (ranges.into_iter().flat_map(in_range), lengths(&subnet));
+    all.clone().filter(move |it| lengths(it) == wanted).chain(all)
 }
 
 /// The part of the address space that is moved as a whole: the last number of an address stays.
@@ -173,8 +180,9 @@ mod tests {
         for original in
             ["172.20.0.0/16", "192.168.5.64/26", "11.0.0.0/8", "2001:db8::/64"].map(subnet)
         {
-            assert!(candidates(original).count() > 0);
-            for candidate in candidates(original) {
+            let first = candidates(original).next().unwrap();
+            assert_eq!(first.to_string().len(), original.to_string().len());
+            for candidate in candidates(original).take(50) {
                 let moved = Translation(vec![(original, candidate)])
                     .apply(&original.to_string())
                     .into_owned();

@@ -2,9 +2,11 @@
 //! itself in its container. See [`targets_docker`].
 
 pub mod antithesis;
+mod builds;
 mod compose_config;
 pub mod compose_file;
 pub(super) mod kept_projects;
+mod mentions;
 mod mount_plan;
 mod overlay;
 mod owner;
@@ -253,6 +255,10 @@ fn outside(launch: &Launch<'_>) -> ExitCode {
         pass_on_signals(Arc::clone(&controller));
         drop(starting);
         let ended = controller.wait();
+        // A service may have died after `compose up`, while the controller waited for it.
+        if matches!(ended, Ended::Exited(code) if code == Failure::SetUp(String::new()).code()) {
+            project.iter().for_each(Project::report_failed_service);
+        }
         let lost = matches!(ended, Ended::Exited(_)).then(|| controller.lost_output()).flatten();
         lost_output = lost.map(|error| format!("standard output cannot be written: {error}"));
         let _removing = Activity::begin(spec.progress, "removing the containers");

@@ -17,15 +17,14 @@ use super::private;
 use super::shared::SharedMounts;
 use super::storage;
 use super::tree::{entries_mut, remove};
-use super::{owner, ports, subnets, variables};
+use super::{builds, owner, ports, subnets, variables};
 use harness_config::exit::Failure;
 use harness_config::terminal::output::tell;
-use harness_config::terminal::screen::harmless_sentence;
+use harness_config::terminal::screen::{harmless_lines, harmless_sentence};
 use harness_config::terminal::shell;
 use nemesis::sweep;
 use nix::sys::signal::{Signal, killpg};
 use nix::unistd::Pid;
-use regex::{Captures, Regex};
 use serde_json::Value;
 use std::collections::BTreeMap;
 use std::fs::{self, File};
@@ -151,9 +150,9 @@ impl Project {
         let moved =
             Translation(subnets.0.iter().copied().filter(|(old, new)| old != new).collect());
         subnets::apply(&mut config, &moved);
-        let own_subnets = Vec::from_iter(subnets.0.iter().map(|(_, new)| *new));
-        let shares_port =
-            ports::make_private(&mut config, &own_subnets, &shared.names).map_err(failed)?;
+        let checkout = project.file.with_file_name("");
+        let shares_port = ports::make_private(&mut config, &checkout, &subnets, &shared.names)
+            .map_err(|error| failed(harmless_lines(&error.to_string())))?;
         let layout = match earlier_layout {
             Some(layout) => layout,
             None => {
@@ -186,30 +185,30 @@ impl Project {
         mut config: Value,
         images: &BTreeMap<String, String>,
     ) -> Result<(), Failure> {
-        let word = Regex::new(r"(?im)(^\s*FROM\s+(?:--\S+\s+)*|--from=)(\S+)")
-            .expect("the pattern is valid");
-        let (mut bases, mut derived) = (Vec::new(), Vec::new());
+        let mut all = Vec::new();
         for (name, service) in entries_mut(&mut config["services"]) {
+            let image = service["image"].as_str().unwrap_or_default().to_owned();
             let Some(build) = service.get_mut("build") else { continue };
             let context = Path::new(build["context"].as_str().unwrap_or_default());
             let dockerfile = context.join(build["dockerfile"].as_str().unwrap_or("Dockerfile"));
-            let original = fs::read_to_string(dockerfile).unwrap_or_default();
-            // Under its old name, an image that another service builds would be an old one.
-            let renamed = word.replace_all(&original, |found: &Captures<'_>| {
-                let private = images.get(&private::tagged(&found[2]));
-                format!("{}{}", &found[1], private.map_or(&found[2], String::as_str))
-            });
-            if renamed == original {
-                bases.push(name.clone());
-                continue;
+            let original = match build["dockerfile_inline"].as_str() {
+                Some(inline) => inline.replace("$$", "$"),
+                None => fs::read_to_string(&dockerfile).unwrap_or_default(),
+            };
+            // An image that begins with its own name is built on the pulled one.
+            let mut others = images.clone();
+            others.retain(|_, private| *private != image);
+            let (renamed, bases) = builds::use_private_bases(build, &original, &others);
+            if renamed != original {
+                let copy = self.overlay.scratch_file(&format!("{name}.Dockerfile"));
+                fs::write(&copy, renamed).map_err(failed)?;
+                remove(build, "dockerfile_inline");
+                build["dockerfile"] = copy.to_string_lossy().into();
             }
-            let copy = self.overlay.scratch_file(&format!("{name}.Dockerfile"));
-            fs::write(&copy, renamed.as_bytes()).map_err(failed)?;
-            build["dockerfile"] = copy.to_string_lossy().into();
-            derived.push(name.clone());
+            all.push(builds::Build { service: name.clone(), image, bases });
         }
         self.overlay.config = config;
-        for services in [bases, derived].iter().filter(|it| !it.is_empty()) {
+        for services in builds::in_order(all) {
             self.compose(&Vec::from_iter(
                 ["build"].into_iter().chain(services.iter().map(String::as_str)),
             ))?;
@@ -263,6 +262,13 @@ impl Project {
         let earlier = lines.iter().filter(|_| lines.len() > 1).map(|line| format!("\n  | {line}"));
         let file = shell::path(&self.file);
         failed(format!("{file} did not start: {cause}{last}{}", String::from_iter(earlier)))
+    }
+
+    /// Shows the last words of a service that has failed, if any has.
+    pub(super) fn report_failed_service(&self) {
+        if let Ok(Some(_)) = project::first_failure(&self.engine, &self.name) {
+            tell(&format!("tribunal: {}", self.start_failure("", "")));
+        }
     }
 
     fn await_health(&self) -> Result<(), Failure> {

@@ -2,10 +2,10 @@
 
 use super::compose_config::{ProjectError, keys, writes_to};
 use super::kept_projects::{ProjectLayout, runs_of_search};
+use super::mentions::matching_files;
 use super::mount_plan::{MountPlan, is_kernel_interface};
 use super::overlay::{BackedVolume, ContainerLayout, Overlay, real_path};
 use super::shared::SharedMounts;
-use super::subnets::files_that_name;
 use harness_config::CaseSpec;
 use harness_config::exit::Failure;
 use harness_config::terminal::output::tell;
@@ -59,7 +59,10 @@ pub(super) fn files_to_translate(
         .filter(|it| !it.is_writable && !moved.is_empty());
     let sources =
         BTreeSet::from_iter(binds.map(|it| &it.source).filter(|it| !is_kernel_interface(it)));
-    sources.into_iter().flat_map(|source| files_that_name(source, moved)).collect()
+    sources
+        .into_iter()
+        .flat_map(|source| matching_files(source, &|text| moved.applies_to(text)))
+        .collect()
 }
 
 pub(super) fn plan(layout: &ProjectLayout, shared: &SharedMounts, store: &Path) -> MountPlan {

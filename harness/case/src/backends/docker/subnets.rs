@@ -3,6 +3,7 @@
 //! Their addresses are replaced in the configuration and in mounted files. A subnet stays if
 //! something names it that cannot be changed, such as the sources of an image.
 
+use super::mentions;
 use super::private::is_listed;
 use super::shared::SharedMounts;
 use super::tree::{entries, entries_mut, items, rewrite_strings};
@@ -10,16 +11,11 @@ use harness_config::exit::Failure;
 use harness_config::terminal::screen::harmless_sentence;
 use ipnet::{IpNet, Ipv4Net};
 use serde_json::{Value, json};
-use std::collections::VecDeque;
 use std::fs;
 use std::net::Ipv4Addr;
-use std::path::{Path, PathBuf};
-use targets_docker::addresses::{Translation, candidates, read_text};
+use targets_docker::addresses::{Translation, candidates};
 use targets_docker::engine::{Engine, EngineError};
 use targets_docker::project;
-
-/// So many entries of a directory are searched for addresses, the outermost first.
-const SEARCHED_MAX: usize = 5000;
 
 /// How often other subnets are drawn after the engine has refused some.
 const ATTEMPTS_MAX: usize = 40;
@@ -110,48 +106,9 @@ fn fixed_mention(config: &Value, subnets: &Translation, shared: &SharedMounts) -
     if subnets.applies_to(&shared.system_file) {
         return Some("the system file names its addresses".to_owned());
     }
-    let contexts = entries(&config["services"]).map(|(_, service)| &service["build"]["context"]);
-    let files =
-        entries(&config["configs"]).chain(entries(&config["secrets"])).map(|(_, it)| &it["file"]);
-    let paths = contexts
-        .chain(files)
-        .filter_map(Value::as_str)
-        .map(PathBuf::from)
-        .chain(shared.paths.clone());
-    // A build context often is the whole checkout, with the Compose files and their description.
-    let is_input = |file: &PathBuf| {
-        let is_compose_file = || {
-            read_text(file).is_some_and(|it| {
-                it.lines()
-                    .any(|line| line.starts_with("services:") || line.starts_with("networks:"))
-            })
-        };
-        file.extension().is_none_or(|it| it != "md") && !is_compose_file()
-    };
-    let file = paths.flat_map(|path| files_that_name(&path, subnets)).find(is_input)?;
+    let paths = mentions::unchangeable_inputs(config).chain(shared.paths.clone());
+    let file = mentions::first_input(paths, &|text| subnets.applies_to(text))?;
     Some(format!("{} names its addresses", file.display()))
-}
-
-/// The text files at or below a path that have an address of these subnets. Hidden files and stored
-/// runs are left out.
-pub(super) fn files_that_name(path: &Path, subnets: &Translation) -> Vec<PathBuf> {
-    let (mut pending, mut found) = (VecDeque::from([path.to_owned()]), Vec::new());
-    for _ in 0..SEARCHED_MAX {
-        let Some(path) = pending.pop_front() else { break };
-        if read_text(&path).is_some_and(|text| subnets.applies_to(&text)) {
-            found.push(path);
-        } else if !path.is_symlink()
-            && !["run.json", "findings.json"].iter().any(|it| path.join(it).exists())
-        {
-            let children = fs::read_dir(&path).into_iter().flatten().flatten();
-            let visible =
-                children.filter(|it| !it.file_name().as_encoded_bytes().starts_with(b"."));
-            pending.extend(
-                visible.map(|it| it.path()).take(SEARCHED_MAX - pending.len().min(SEARCHED_MAX)),
-            );
-        }
-    }
-    found
 }
 
 /// A network over one of these would cut this machine off from it.
