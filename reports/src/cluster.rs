@@ -9,7 +9,7 @@ use checkers_core::history::notes::Phase;
 use checkers_core::sorting::SharedSort;
 
 /// A history from another tool may name any number of nodes.
-const NODES_MAX: usize = 32;
+const NODES_MAX: usize = checkers_core::CLUSTER_NODES_MAX as usize;
 
 /// Deaths that get a span of their own.
 const DEATHS_MAX: usize = 200;

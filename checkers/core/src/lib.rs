@@ -34,3 +34,6 @@ pub use history::model::adapter::errors as logins;
 #[allow(dead_code, unreachable_pub, reason = "the tests of two crates share it")]
 #[path = "../../../test-support/src/test_history.rs"]
 mod test_history;
+
+/// The most nodes that a run can have.
+pub const CLUSTER_NODES_MAX: u8 = 32;

@@ -220,7 +220,7 @@ mod tests {
             ("[]", "empty"),
             ("['3']", "such as [3, 5]"),
             ("[3, 3]", "distinct"),
-            ("[3, 10]", "1 to 9"),
+            ("[3, 33]", "1 to 32"),
             ("[3, 1]", "with nodes = 1"),
             ("[3, 5]\n[roles.n2]", "with roles"),
         ] {

@@ -80,7 +80,7 @@ pub fn clients(text: &str) -> Result<u32, String> {
 }
 
 /// How many nodes a run can have.
-const NODES: RangeInclusive<u8> = 1..=9;
+const NODES: RangeInclusive<u8> = 1..=checkers_core::CLUSTER_NODES_MAX;
 
 /// How many nodes `5` or `a,b,c` stands for.
 pub fn node_count(text: &str) -> Result<u8, String> {

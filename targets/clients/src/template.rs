@@ -8,7 +8,7 @@ const DEPTH_MAX: usize = 4;
 
 /// The largest text, with the pattern of each list counted [`NODES_MAX`] times.
 const EXPANDED_BYTES_MAX: usize = 16 << 20;
-pub const NODES_MAX: usize = 9;
+pub const NODES_MAX: usize = checkers_core::CLUSTER_NODES_MAX as usize;
 
 /// A place that nobody can fill.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]

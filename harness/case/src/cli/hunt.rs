@@ -129,7 +129,7 @@ pub struct PinArgs {
     #[arg(short, long)]
     pub workload: Option<String>,
     /// Number of nodes
-    #[arg(long, value_parser = clap::value_parser!(u8).range(1..=9), alias = "node-count")]
+    #[arg(long, value_parser = clap::value_parser!(u8).range(1..=i64::from(checkers_core::CLUSTER_NODES_MAX)), alias = "node-count")]
     pub nodes: Option<u8>,
     /// Total number of concurrent clients
     #[arg(long, value_parser = clients, alias = "concurrency")]

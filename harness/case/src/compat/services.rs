@@ -89,7 +89,7 @@ mod tests {
         };
         assert_eq!(services("a,b-2"), (2, vec!["a".to_owned(), "b-2".to_owned()]));
         assert_eq!(services("7"), (7, vec![]));
-        assert_eq!(count("10"), Err("a cluster has 1 to 9 nodes".to_owned()));
+        assert_eq!(count("33"), Err("a cluster has 1 to 32 nodes".to_owned()));
         assert!(count("a,,b").is_err() && count("0").is_err() && count("-1").is_ok());
     }
 }

@@ -12,15 +12,13 @@ use targets_clients::description::{Command, Ready, Start, without_password};
 use targets_clients::drivers::ConfigError;
 use targets_clients::roles::Role;
 use targets_clients::seat::Seat;
+use targets_clients::template::NODES_MAX;
 use targets_clients::template::{self, UnknownPlace, escape_foreign_braces};
 use targets_core::node_names::{self, NodeLabel};
 
 /// Words of scenarios, which a role cannot be called.
 const RESERVED: [&str; 12] =
     ["a", "all", "an", "any", "as", "clients", "follower", "for", "leader", "on", "one", "the"];
-
-/// The most nodes of a run.
-const NODES_MAX: usize = 9;
 
 pub(super) struct Validation<'a> {
     file: &'a SystemFile,

@@ -12,8 +12,9 @@ use targets_core::environment::NodeEvent;
 use targets_core::links::NodeId;
 use targets_core::seed::Seed;
 
-/// The most nodes that a run can have: their addresses end below the clients'.
+/// The most nodes that a cluster can be built with: their addresses end below the clients'.
 pub const NODES_MAX: u8 = 64;
+const _: () = assert!(checkers_core::CLUSTER_NODES_MAX <= NODES_MAX);
 
 /// Writes a node's file, given the node and where every node serves.
 pub type NodeFile = Box<dyn Fn(NodeId, &[SocketAddr]) -> Vec<u8> + Send>;

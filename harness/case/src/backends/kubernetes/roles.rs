@@ -9,7 +9,7 @@ use targets_core::links::NodeId;
 use targets_kubernetes::{PodSelector, SelectedPod, SelectionOptions};
 use targets_linux::cluster::NODE_PORT;
 
-const PODS_MAX: usize = 9;
+const PODS_MAX: usize = checkers_core::CLUSTER_NODES_MAX as usize;
 
 /// The system in which each role without a `count` has that of its pods.
 pub(super) fn with_counts(

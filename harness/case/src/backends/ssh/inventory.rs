@@ -27,7 +27,7 @@ use targets_linux::cluster::NODE_PORT;
 use targets_ssh::{DEFAULT_POLICY, Grants, HostSettings, PowerSwitch, Wanted};
 
 /// How many hosts a run can have.
-const HOSTS_MAX: usize = 9;
+const HOSTS_MAX: usize = checkers_core::CLUSTER_NODES_MAX as usize;
 
 const DEFAULT_BOOT_TIMEOUT: &str = "5m";
 

@@ -407,8 +407,17 @@ fn sets(option: &str, name: &str) -> bool {
     option.split_once('=').is_some_and(|(set, _)| set == name)
 }
 
-/// Every choice of so many of the nodes, in order.
+/// Choices of so many of the nodes, in order. A large cluster has too many, so only those of
+/// consecutive nodes are listed, with the first node following the last.
 fn subsets(nodes: u8, size: u8) -> Vec<Vec<NodeId>> {
+    const EXHAUSTIVE_NODES_MAX: u8 = 9;
+    if nodes > EXHAUSTIVE_NODES_MAX {
+        let beginning_at = |first: u8| {
+            let is_member = |node: &u8| (node + nodes - first) % nodes < size;
+            (0..nodes).filter(is_member).map(NodeId).collect()
+        };
+        return (0..nodes).map(beginning_at).collect();
+    }
     let masks = (0..1_u32 << nodes).filter(|mask| mask.count_ones() == u32::from(size));
     let members = |mask: u32| (0..nodes).filter(move |node| mask & (1 << node) != 0).map(NodeId);
     masks.map(|mask| members(mask).collect()).collect()
