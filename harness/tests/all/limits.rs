@@ -50,9 +50,11 @@ fn a_node_has_more_files_than_tribunal_has_descriptors_and_keeps_its_own_limit()
     if !(require_python_servers() && require_fuse()) {
         return;
     }
-    for (limits, server, files) in
-        [((256, 256), "1000 closed", "files: 1000"), ((256, 1024), "245 open", "files: 245")]
-    {
+    for (limits, server, files) in [
+        ((256, 256), "1000 closed", "files: 1000"),
+        ((256, 1024), "245 open", "files: 245"),
+        ((256, 256), "300 churn", "files: 0"),
+    ] {
         let (code, text) = run_with_limits(tempfile::tempdir().unwrap().path(), limits, server);
         assert!(code == 0 && text.contains(files) && text.contains("descriptors: 256"), "{text}");
     }

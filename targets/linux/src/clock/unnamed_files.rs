@@ -8,6 +8,7 @@ use super::sys::calls::{self, Call};
 use nix::fcntl::{OFlag, openat};
 use nix::libc;
 use nix::sys::stat::Mode;
+use nix::unistd::{UnlinkatFlags, unlinkat};
 use std::ffi::OsStr;
 use std::fs::{self, File, Permissions};
 use std::io;
@@ -71,6 +72,8 @@ fn create(caller: &Process, directory: &File, flags: i32, mode: u32) -> io::Resu
     let name = format!("{UNNAMED_PREFIX}{}", COUNT.fetch_add(1, Ordering::Relaxed));
     let flags = OFlag::from_bits_retain(flags & !libc::O_TMPFILE) | OFlag::O_CREAT | OFlag::O_EXCL;
     let file = File::from(openat(directory, name.as_str(), flags, Mode::S_IRUSR | Mode::S_IWUSR)?);
+    // While the kernel remembers this name, it never lets the disk forget the file.
+    unlinkat(directory, name.as_str(), UnlinkatFlags::NoRemoveDir)?;
     let status = fs::read_to_string(caller.folder.join("status"))?;
     let last_number = |field: &str, radix| {
         let line = status.lines().find(|line| line.starts_with(field))?;

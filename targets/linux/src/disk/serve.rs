@@ -319,6 +319,11 @@ impl Server {
     }
 }
 
+/// Whether a name only stands for a file of `O_TMPFILE`, and never exists.
+fn is_placeholder(name: &OsStr) -> bool {
+    name.as_encoded_bytes().starts_with(UNNAMED_PREFIX.as_bytes())
+}
+
 /// The number of a file on its own disk.
 fn number(file: &File) -> io::Result<u64> {
     Ok(file.metadata()?.ino())
@@ -561,12 +566,16 @@ impl Filesystem for Server {
             let follow = nix::fcntl::AtFlags::AT_SYMLINK_FOLLOW;
             let here = nix::fcntl::AT_FDCWD;
             nix::unistd::linkat(here, &path(&file), here, place, follow)?;
+            server.known().unnamed.remove(&inode.0);
             Ok(())
         };
         self.create_name(request, (parent, name), None, reply, make);
     }
 
     fn unlink(&self, request: &Request, parent: INodeNo, name: &OsStr, reply: ReplyEmpty) {
+        if is_placeholder(name) {
+            return reply.ok();
+        }
         let (watched, name) = (self.watched_path(self.inode(parent), Some(name)), name.to_owned());
         let remove = move |server: &Self| server.remove_name((parent, &name));
         self.intercept(request, FileOperation::Unlink, watched, remove, acknowledge(reply));
@@ -623,7 +632,7 @@ impl Filesystem for Server {
         _: &[SecurityContext<'_>],
         reply: ReplyCreate,
     ) {
-        let is_unnamed = name.as_encoded_bytes().starts_with(UNNAMED_PREFIX.as_bytes());
+        let is_unnamed = is_placeholder(name);
         let watched = self.watched_path(self.inode(parent), Some(name)).filter(|_| !is_unnamed);
         let caller = Caller { thread: request.pid(), owner: Some(owner) };
         let (name, mode, flags) = (name.to_owned(), u32::from(mode.bits()), flags.0);
