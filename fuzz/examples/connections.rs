@@ -5,14 +5,14 @@
 #![no_main]
 
 use libfuzzer_sys::fuzz_target;
-use std::net::{Ipv4Addr, SocketAddrV4};
+use std::net::{Ipv4Addr, SocketAddr};
 use targets_core::connections::{
     ConnectionEffect, ConnectionFault, Decision, Interceptor, OBSERVER_ID, Replies, TcpSegment,
 };
 use targets_core::links::{Endpoint, NodeId};
 
 fuzz_target!(|bytes: &[u8]| {
-    let end = |endpoint, port| (endpoint, SocketAddrV4::new(Ipv4Addr::LOCALHOST, port));
+    let end = |endpoint, port| (endpoint, SocketAddr::new(Ipv4Addr::LOCALHOST.into(), port));
     let mut ends = [end(Endpoint::Clients, 40_000), end(Endpoint::Node(NodeId(0)), 80)];
     let mut observer = ConnectionFault::new(ConnectionEffect::Observe, Replies::All);
     observer.links.extend([(ends[1].0, ends[0].0)]);

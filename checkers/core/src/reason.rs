@@ -66,6 +66,7 @@ reasons! {
         "The fault or scenario step could not be started, or its effect was not observed."
     Unconfirmed = "unconfirmed": "The fault was injected, but its effect was not observed."
     NoTraffic = "no-traffic": "The system sent no packet over the fault's links."
+    CutBypassed = "cut-bypassed": "The system communicated across a link that was cut."
     KeptAnswering = "kept-answering": "A node kept answering while it was killed or paused."
 
     // Warnings and notes.
@@ -204,8 +205,12 @@ impl Reason {
                  `tribunal doctor`, and on a busy machine increase `--fault-length`."
             }
             Self::NoTraffic => {
-                "Add what the nodes talk to as a role with `clients = false`. On SSH hosts, set \
-                 `address` to one on the service's network."
+                "Add what the nodes talk to as a role with `clients = false`. On SSH hosts, \
+                 check `ports`."
+            }
+            Self::CutBypassed => {
+                "The message names the path. Let the nodes talk to each other directly over the \
+                 network. On SSH hosts, add the port to `ports`."
             }
             Self::KeptAnswering => {
                 "Correct `runs` or `start`, so that faults hit the server and not a wrapper."

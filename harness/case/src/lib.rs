@@ -161,6 +161,7 @@ impl TestCase {
             // It names the process that the user started, so it is taken before any fork.
             tag: &sweep::tag(&run.name()),
             needs_disks: self.needs(nemesis::fault::Need::Disk),
+            needs_clocks: self.needs(nemesis::fault::Need::Clock),
         };
         // A replay does not come from a draft, which has passed the gate already.
         let admitted = self.admit().and_then(|()| self.check_command_grants());

@@ -1,6 +1,7 @@
 //! `--on ssh:...` against hosts that are network namespaces of this machine, each with an SSH
 //! server of its own. It takes root, sshd and ip.
 
+mod conformance;
 mod dry_run;
 mod existing_service;
 mod guard_rails;

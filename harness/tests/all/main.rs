@@ -43,6 +43,7 @@ mod your_system;
 mod slow {
     mod client_programs;
     pub(crate) mod clusters;
+    mod conformance;
     mod crash_states;
     mod cut_connections;
     mod docker;

@@ -2,7 +2,7 @@
 
 use super::observe::{self, Observation, When};
 use super::{Cluster, NodeState, RETRY_MS, Skip, Stage};
-use targets_core::environment::{EnvironmentError, Reason};
+use targets_core::environment::{Crossing, EnvironmentError, Reason};
 use targets_core::links::{Endpoint, Link, LinkMatrix};
 
 /// How often a primitive that failed is tried at once.
@@ -22,6 +22,8 @@ pub(super) struct LinkLayer {
     touched: Option<LinkMatrix>,
     /// The system's packets on its links when it began, if it has to meet more.
     pub(super) traffic_baseline: Option<u64>,
+    /// The first evidence that the system got past one of its cuts.
+    pub(super) crossing: Option<Crossing>,
     pub(super) unseen: Option<Unseen>,
     /// How often its links were looked at in vain.
     pub(super) looks: u32,
@@ -136,6 +138,9 @@ impl Cluster<'_> {
         id: u32,
         layer: Option<LinkMatrix>,
     ) -> Result<(), EnvironmentError> {
+        if self[id].links.layer.is_some() {
+            self.collect_crossings();
+        }
         let nodes = self.environment.nodes();
         let touched = self[id].links.touched.get_or_insert_with(|| LinkMatrix::clear(nodes));
         for (from, to, link) in layer.iter().flat_map(LinkMatrix::touched) {

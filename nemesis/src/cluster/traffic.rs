@@ -1,4 +1,5 @@
-//! A fault of links that the system did not use has had no effect, whatever the probes showed.
+//! A fault of links has had no effect if the system did not use them, or if it got past a cut,
+//! whatever the probes showed.
 //!
 //! Agents count only the packets that meet a fault, so there it is confirmed by the first of them.
 //! A switch counts all packets, so there the confirmation is withdrawn at the fault's end.
@@ -6,6 +7,7 @@
 use super::observe::Observation;
 use super::{Cluster, Stage, Step};
 use serde_json::json;
+use targets_core::environment::{Crossing, Reason};
 use targets_core::links::{Endpoint, LinkMatrix};
 
 impl Cluster<'_> {
@@ -61,7 +63,7 @@ impl Cluster<'_> {
                 seen.text
             ),
             0 => format!(
-                "no packet of the system used these links (is `address` that of its network?); {}",
+                "no packet of the system used these links (does `ports` list those of its peers?); {}",
                 seen.text
             ),
             _ => format!("{}; {packets} packets of the system met it", seen.text),
@@ -74,8 +76,34 @@ impl Cluster<'_> {
         }
     }
 
-    /// Withdraws the confirmation of a fault that ends without having met any traffic.
-    pub(super) fn refute_if_idle(&mut self, id: u32) {
+    /// Gives the faults that cut links the evidence against them. To be called before a cut ends.
+    pub(super) fn collect_crossings(&mut self) {
+        if !self.roster.is_users_system || self.effective().touched().all(|(.., link)| !link.drop) {
+            return;
+        }
+        let crossings = self.environment.take_crossings();
+        for links in self.active.iter_mut().map(|active| &mut active.links) {
+            let is_cut = |it: &&Crossing| {
+                links.layer.as_ref().is_some_and(|layer| layer.link(it.from, it.to).drop)
+            };
+            links.crossing =
+                links.crossing.take().or_else(|| crossings.iter().find(is_cut).cloned());
+        }
+    }
+
+    /// Withdraws the confirmation of a fault that ends without having reached the system.
+    pub(super) fn refute_if_missed(&mut self, id: u32) {
+        if self[id].links.layer.is_some() {
+            self.collect_crossings();
+        }
+        let Some(Crossing { from, to, path }) = self[id].links.crossing.take() else {
+            return self.refute_if_idle(id);
+        };
+        let text = format!("{from} still reached {to}, by {path}");
+        let seen = json!({ "refuted": true, "reason": Reason::CutBypassed, "from": from, "to": to, "path": path });
+        self.report_step(id, Step::Indeterminate, text, seen);
+    }
+    fn refute_if_idle(&mut self, id: u32) {
         let active = &self[id];
         let (Stage::Holding, Some(Step::Installed), Some(layer), Some(baseline)) =
             (&active.stage, active.outcome, &active.links.layer, active.links.traffic_baseline)

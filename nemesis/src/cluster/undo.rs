@@ -149,7 +149,7 @@ impl Cluster<'_> {
         let Some(own) = self.call(id, |fault, cluster| fault.undo(cluster, id)) else { return };
         self.note_activity();
         self.say_what_was_seen(id);
-        self.refute_if_idle(id);
+        self.refute_if_missed(id);
         self[id].links.looks = 0;
         self.undo_machines(id);
         let links = self.undo_links(id);

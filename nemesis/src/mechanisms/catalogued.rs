@@ -260,6 +260,10 @@ pub(crate) fn would_not_be_felt(cluster: &Cluster, fault: &Fault) -> bool {
             !cluster.is_any_up() && !nodes.iter().any(|node| cluster.state(*node).is_alive())
         }
         Fault::Pause { .. } => !cluster.is_any_up(),
+        // Only a process that runs can be seen to be slow.
+        Fault::Pace { on: Victims::Nodes(nodes), .. } if cluster.environment.is_in_real_time() => {
+            nodes.iter().all(|node| cluster.state(*node) != NodeState::Up)
+        }
         Fault::Clocks { clocks } | Fault::WallClocks { clocks } => {
             // A program that is being started has clocks that cannot be set yet.
             let starts = |node| matches!(cluster.state(node), NodeState::Starting { .. });

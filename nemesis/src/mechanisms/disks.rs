@@ -85,7 +85,15 @@ pub(super) fn set_machines(
     text: &str,
 ) -> Result<(), Skip> {
     if cluster.install_machines(id, machines.to_vec(), text)? {
-        cluster.report_effect(id, true, format!("{text}; set"), json!({ "machines": machines }));
+        let mut seen = json!({ "machines": machines });
+        let mut text = format!("{text}; set");
+        for (node, _) in machines.iter().filter(|(_, machine)| machine.step_us > 0) {
+            if let Some(share) = cluster.environment.cpu_share(*node) {
+                text += &format!("; {node} could run for {:.0} % of the time", share * 100.0);
+                seen["cpu_share"][node.to_string()] = share.into();
+            }
+        }
+        cluster.report_effect(id, true, text, seen);
     }
     Ok(())
 }

@@ -102,11 +102,18 @@ pub fn fill(text: &str, known: &[&str], fill: Fill<'_>) -> Result<String, Unknow
             rest = &rest[1..];
             continue;
         };
-        filled.push_str(&fill(name, argument).ok_or_else(|| UnknownPlace {
+        let value = fill(name, argument).ok_or_else(|| UnknownPlace {
             name: name.to_owned(),
             text: text.to_owned(),
             known: known.iter().map(|name| format!("{{{name}}}")).collect::<Vec<_>>().join(", "),
-        })?);
+        })?;
+        // An IPv6 address needs brackets before a port, and as the host of a URL.
+        let is_host =
+            rest[length..].starts_with(':') || filled.ends_with("//") || filled.ends_with('@');
+        match name == "ip" && is_host && value.contains(':') {
+            true => filled += &format!("[{value}]"),
+            false => filled += &value,
+        }
         rest = &rest[length..];
     }
     filled.push_str(rest);

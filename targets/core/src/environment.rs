@@ -239,6 +239,17 @@ pub struct LinkCounters {
     pub mangled: u64,
 }
 
+/// Evidence that the system has communicated across a link that was cut.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Crossing {
+    /// The sender.
+    pub from: Endpoint,
+    /// The receiver.
+    pub to: Endpoint,
+    /// The way that it took, for people.
+    pub path: String,
+}
+
 /// Something that a node did by itself.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct NodeNews {
@@ -321,6 +332,11 @@ pub trait Environment: Send {
     fn link_traffic(&self, from: Endpoint, to: Endpoint) -> Option<u64> {
         let _ = (from, to);
         None
+    }
+
+    /// What has crossed the links that are cut now, since the last call.
+    fn take_crossings(&mut self) -> Vec<Crossing> {
+        Vec::new()
     }
 
     /// Asks a node to shut down (SIGTERM), without waiting. Its end is then not reported as a
@@ -577,6 +593,12 @@ pub trait Environment: Send {
     fn set_pace(&mut self, node: NodeId, step_us: u32) -> Result<(), EnvironmentError> {
         let _ = (node, step_us);
         Err(unsupported("slowing a node down"))
+    }
+
+    /// The part of the time in which a node that was slowed down has been seen to be runnable.
+    fn cpu_share(&self, node: NodeId) -> Option<f64> {
+        let _ = node;
+        None
     }
 
     /// Begins to ask `via`, and whoever it names, for another set of members. The answer comes as

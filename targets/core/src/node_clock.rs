@@ -65,6 +65,14 @@ impl NodeClock {
         };
     }
 
+    /// Lets it go on from what it shows, if it would otherwise stand still. Returns by how much
+    /// that puts it ahead.
+    pub fn continue_from_reading(&mut self, world_ns: u64) -> i64 {
+        let ahead_ns = (ns(self.floor_ns) - self.steady_ns(world_ns)).max(0);
+        self.base_ns += ahead_ns;
+        ahead_ns
+    }
+
     /// What it was set to.
     pub fn asked(&self) -> &Clock {
         &self.clock

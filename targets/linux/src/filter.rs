@@ -7,18 +7,68 @@
 
 use super::netlink::{Batch, NetlinkError, NetlinkSocket, text};
 use libc::c_int;
+use std::net::IpAddr;
 
 /// `NFT_TABLE_F_OWNER`: Linux 5.12.
 const OWNED: u32 = 2;
 pub(crate) const NESTED: u16 = 0x8000;
-/// Where an IPv4 header has its addresses.
-pub const SOURCE: u32 = 12;
-pub const DESTINATION: u32 = 16;
-/// How `nft` calls the type of an IPv4 address; it only matters to who lists the table.
-pub const IPV4_ADDRESS: u32 = 7;
+/// The entries of a set are sent in parts, because an attribute holds at most 64 KiB.
+const ENTRIES_PER_REQUEST: usize = 512;
 
-/// The same for the index of an interface.
-const INTERFACE_INDEX: u32 = 20;
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum IpVersion {
+    V4,
+    V6,
+}
+
+impl IpVersion {
+    pub const BOTH: [Self; 2] = [Self::V4, Self::V6];
+
+    pub fn of(address: IpAddr) -> Self {
+        if address.is_ipv4() { Self::V4 } else { Self::V6 }
+    }
+
+    fn address_bytes(self) -> u32 {
+        if self == Self::V4 { 4 } else { 16 }
+    }
+}
+
+/// One end of a packet.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Side {
+    Source,
+    Destination,
+}
+
+/// A part of the keys of a set.
+#[derive(Clone, Copy, Debug)]
+pub enum KeyType {
+    Interface,
+    Address(IpVersion),
+    Protocol,
+    Port,
+}
+
+impl KeyType {
+    /// The number by which `nft` knows it. It only matters to who lists the table.
+    fn code(self) -> u32 {
+        match self {
+            Self::Address(IpVersion::V4) => 7,
+            Self::Address(IpVersion::V6) => 8,
+            Self::Protocol => 12,
+            Self::Port => 13,
+            Self::Interface => 20,
+        }
+    }
+
+    /// Its length, in whole registers.
+    fn bytes(self) -> u32 {
+        match self {
+            Self::Address(version) => version.address_bytes(),
+            _ => 4,
+        }
+    }
+}
 
 /// A table. Dropped, it is gone.
 #[derive(Debug)]
@@ -38,12 +88,7 @@ impl Table {
     /// A table of this process in the network namespace of the calling thread, which exists with
     /// the first [`Change`] that makes it.
     pub fn new(family: u8) -> Result<Self, NetlinkError> {
-        Self::with_suffix(family, "")
-    }
-
-    /// The same for a further table of one family.
-    pub(crate) fn with_suffix(family: u8, suffix: &str) -> Result<Self, NetlinkError> {
-        let name = format!("tribunal-{}{suffix}", std::process::id());
+        let name = format!("tribunal-{}", std::process::id());
         Ok(Self { socket: NetlinkSocket::filters()?, name, family })
     }
 
@@ -64,16 +109,18 @@ impl Change<'_> {
         });
     }
 
-    /// Makes a set of keys of this kind and length.
-    pub fn set(&mut self, name: &str, id: u32, kind: u32, bytes: u32) {
+    /// Makes a set whose keys consist of these parts.
+    pub fn set(&mut self, name: &str, key: &[KeyType]) {
         let table = text(&self.table.name);
+        let code = key.iter().fold(0, |code, part| code << 6 | part.code());
+        let bytes: u32 = key.iter().map(|part| part.bytes()).sum();
         self.request("a set", libc::NFT_MSG_NEWSET, libc::NLM_F_CREATE, |b| {
             b.attribute(1, &table);
             b.attribute(2, &text(name));
             b.attribute(3, &0_u32.to_be_bytes());
-            b.attribute(4, &kind.to_be_bytes());
+            b.attribute(4, &code.to_be_bytes());
             b.attribute(5, &bytes.to_be_bytes());
-            b.attribute(10, &id.to_be_bytes());
+            number(b, 10, 0);
         });
     }
 
@@ -85,7 +132,7 @@ impl Change<'_> {
             b.attribute(2, &text(name));
             number(b, 3, libc::NFT_SET_MAP);
             b.attribute(5, &key_bytes.to_be_bytes());
-            b.attribute(6, &INTERFACE_INDEX.to_be_bytes());
+            b.attribute(6, &KeyType::Interface.code().to_be_bytes());
             number(b, 7, size_of::<c_int>() as c_int);
             number(b, 10, 0);
         });
@@ -131,33 +178,32 @@ impl Change<'_> {
 
     /// Replaces what a set holds.
     pub fn replace(&mut self, set: &str, keys: Vec<Vec<u8>>) {
-        self.replace_entries(set, keys.into_iter().map(|key| (key, None)).collect());
+        self.replace_entries(set, &Vec::from_iter(keys.into_iter().map(|key| (key, None))));
     }
 
     /// The same for a map, in which each key has a value.
-    pub(crate) fn replace_entries(&mut self, set: &str, entries: Vec<(Vec<u8>, Option<c_int>)>) {
+    pub(crate) fn replace_entries(&mut self, set: &str, entries: &[(Vec<u8>, Option<c_int>)]) {
         let table = text(&self.table.name);
         self.request("an empty set", libc::NFT_MSG_DELSETELEM, 0, |b| {
             b.attribute(1, &table);
             b.attribute(2, &text(set));
         });
-        if entries.is_empty() {
-            return;
-        }
-        self.request("elements", libc::NFT_MSG_NEWSETELEM, libc::NLM_F_CREATE, |b| {
-            b.attribute(1, &table);
-            b.attribute(2, &text(set));
-            b.nest(3 | NESTED, |b| {
-                for (key, value) in entries {
-                    b.nest(1 | NESTED, |b| {
-                        b.nest(1 | NESTED, |b| b.attribute(1, &key));
-                        if let Some(value) = value {
-                            b.nest(2 | NESTED, |b| b.attribute(1, &value.to_ne_bytes()));
-                        }
-                    });
-                }
+        for part in entries.chunks(ENTRIES_PER_REQUEST) {
+            self.request("elements", libc::NFT_MSG_NEWSETELEM, libc::NLM_F_CREATE, |b| {
+                b.attribute(1, &table);
+                b.attribute(2, &text(set));
+                b.nest(3 | NESTED, |b| {
+                    for (key, value) in part {
+                        b.nest(1 | NESTED, |b| {
+                            b.nest(1 | NESTED, |b| b.attribute(1, key));
+                            if let Some(value) = value {
+                                b.nest(2 | NESTED, |b| b.attribute(1, &value.to_ne_bytes()));
+                            }
+                        });
+                    }
+                });
             });
-        });
+        }
     }
 
     pub fn commit(mut self) -> Result<(), NetlinkError> {
@@ -194,8 +240,12 @@ fn number(b: &mut Batch, kind: u16, value: c_int) {
 }
 
 pub fn meta(b: &mut Batch, key: c_int) {
+    meta_to(b, key, libc::NFT_REG_1);
+}
+
+pub(crate) fn meta_to(b: &mut Batch, key: c_int, register: c_int) {
     expression(b, "meta", |b| {
-        number(b, 1, libc::NFT_REG_1);
+        number(b, 1, register);
         number(b, 2, key);
     });
 }
@@ -218,8 +268,19 @@ pub fn load(b: &mut Batch, header: c_int, offset: u32, length: u32, register: c_
     });
 }
 
-pub fn address(b: &mut Batch, offset: u32, register: c_int) {
-    load(b, libc::NFT_PAYLOAD_NETWORK_HEADER, offset, 4, register);
+/// Loads an address into the registers from `register` on, and returns the first free one.
+pub fn address(b: &mut Batch, version: IpVersion, side: Side, register: c_int) -> c_int {
+    let length = version.address_bytes();
+    let source_offset = if version == IpVersion::V4 { 12 } else { 8 };
+    let offset = if side == Side::Source { source_offset } else { source_offset + length };
+    load(b, libc::NFT_PAYLOAD_NETWORK_HEADER, offset, length, register);
+    register + (length / 4).cast_signed()
+}
+
+/// Loads a port of TCP or UDP.
+pub fn port(b: &mut Batch, side: Side, register: c_int) {
+    let offset = if side == Side::Source { 0 } else { 2 };
+    load(b, libc::NFT_PAYLOAD_TRANSPORT_HEADER, offset, 2, register);
 }
 
 pub fn lookup(b: &mut Batch, set: &str, flags: c_int) {

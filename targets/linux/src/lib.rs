@@ -6,6 +6,7 @@
 //!   namespace   network namespaces, cables and addresses, over netlink
 //!   switch      forwards packets between the cables and applies the link matrix
 //!   filter      transactions with the kernel's packet filter
+//!   ip_packet   the headers of a packet; interfaces: the addresses of a namespace
 //!   probe       real packets over every link, to observe what it does
 //!   clock       clock skew for a process
 //!   disk        a file system that loses what was not synced
@@ -24,6 +25,8 @@ pub mod descriptor_limit;
 pub mod disk;
 pub mod enclosure;
 pub mod filter;
+pub mod interfaces;
+pub mod ip_packet;
 pub mod local;
 pub mod namespace;
 pub mod netlink;
@@ -34,6 +37,7 @@ mod process_sockets;
 pub mod process_stat;
 pub mod refusal;
 pub(crate) mod relatives;
+mod socket_reset;
 pub mod switch;
 pub mod sys;
 

@@ -11,8 +11,8 @@
 //! and leaves sockets behind; a socket belongs to the namespace in which it was opened, whoever
 //! uses it.
 //!
-//! There is no route out: endpoints see each other and nothing else. IPv6 is not configured, and
-//! the switch carries IPv4 only, so its neighbour chatter ends there.
+//! There is no route out: endpoints see each other and nothing else. The IPv6 address of an endpoint
+//! ends with its IPv4 address, so that a system file can write it as `fd77::{ip}`.
 
 use super::netlink::{Batch, FarEnd, LOOPBACK_INDEX, Mac, NearEnd, NetlinkError, NetlinkSocket};
 use super::probe::Socket;
@@ -20,11 +20,12 @@ use super::refusal::{Facts, Piece, Refused};
 use super::sys;
 use nix::errno::Errno;
 use nix::sched::{CloneFlags, setns, unshare};
-use std::net::{Ipv4Addr, UdpSocket};
-use std::os::fd::{AsFd, OwnedFd};
+use std::io;
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, UdpSocket};
+use std::os::fd::{AsFd, BorrowedFd, OwnedFd};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use targets_core::links::{Endpoint, LinkMatrix};
+use targets_core::links::{Endpoint, LinkMatrix, NodeId};
 
 /// Where an endpoint hears probes.
 pub(crate) const PROBE_PORT: u16 = 7007;
@@ -32,6 +33,9 @@ pub(crate) const PROBE_PORT: u16 = 7007;
 /// Beyond [`crate::cluster::NODES_MAX`].
 const CLIENTS_HOST: u8 = 100;
 const PREFIX_BITS: u8 = 24;
+const IPV6_PREFIX_BITS: u8 = 64;
+/// The multicast groups, and the broadcast address 255.255.255.255.
+const GROUPS: (Ipv4Addr, u8) = (Ipv4Addr::new(224, 0, 0, 0), 3);
 /// The index of every endpoint's `eth0`.
 const ETH0_INDEX: i32 = 2;
 /// The hub's ports are numbered from here.
@@ -43,9 +47,9 @@ pub enum NamespaceError {
     #[error(transparent)]
     Refused(#[from] Refused),
     #[error("the probe socket of {endpoint}: {error}")]
-    ProbeSocket { endpoint: Endpoint, error: std::io::Error },
+    ProbeSocket { endpoint: Endpoint, error: io::Error },
     #[error("cannot start a controller thread: {0}; raise the process and open file limits")]
-    Thread(std::io::Error),
+    Thread(io::Error),
 }
 
 /// The namespaces, and the sockets that were opened in them.
@@ -55,8 +59,8 @@ pub(crate) struct World {
     pub(crate) endpoints: Vec<Arc<OwnedFd>>,
     /// By position: probes leave from here and arrive here.
     pub(crate) probes: Vec<Socket>,
-    /// By position: the hub's end of each cable.
-    pub(crate) ports: Vec<OwnedFd>,
+    /// The hub's ends of the cables, as [`crate::switch::Cables`] wants them.
+    pub(crate) sockets: Vec<OwnedFd>,
     pub(crate) hub: OwnedFd,
 }
 
@@ -67,6 +71,15 @@ pub fn address(endpoint: Endpoint) -> Ipv4Addr {
         Endpoint::Clients => CLIENTS_HOST,
     };
     Ipv4Addr::new(10, 77, 0, host)
+}
+
+/// The IPv6 addresses of an endpoint: its own, and the link-local one that the kernel would derive
+/// from its Ethernet address (RFC 4291).
+fn ipv6_addresses(endpoint: Endpoint, position: usize) -> Vec<IpAddr> {
+    let own = Ipv6Addr::from_bits(0xfd77 << 112 | u128::from(address(endpoint).to_bits()));
+    let [a, b, c, d, e, f] = mac(position);
+    let link_local = [0xfe, 0x80, 0, 0, 0, 0, 0, 0, a ^ 2, b, c, 0xff, 0xfe, d, e, f];
+    vec![own.into(), link_local.into()]
 }
 
 /// The Ethernet address of a position: locally administered, the position in its last byte.
@@ -92,11 +105,50 @@ pub(crate) fn anonymous() -> Result<OwnedFd, Errno> {
 
 /// Moves the calling thread into the network namespace behind a file, and returns a descriptor of
 /// it.
-pub fn enter(path: &Path) -> Result<OwnedFd, Errno> {
-    let number = |error: std::io::Error| error.raw_os_error().map_or(Errno::EIO, Errno::from_raw);
+fn enter(path: &Path) -> Result<OwnedFd, Errno> {
+    let number = |error: io::Error| error.raw_os_error().map_or(Errno::EIO, Errno::from_raw);
     let namespace = OwnedFd::from(std::fs::File::open(path).map_err(number)?);
     setns(&namespace, CloneFlags::CLONE_NEWNET)?;
     Ok(namespace)
+}
+
+/// Does something in a network namespace, on a thread of its own.
+pub fn run_in<T: Send>(
+    namespace: BorrowedFd<'_>,
+    act: impl FnOnce() -> io::Result<T> + Send,
+) -> io::Result<T> {
+    std::thread::scope(|scope| {
+        let thread = std::thread::Builder::new().spawn_scoped(scope, || {
+            setns(namespace, CloneFlags::CLONE_NEWNET)?;
+            act()
+        })?;
+        thread.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic))
+    })
+}
+
+/// Moves the cable of a node to a new namespace, which takes the place of the old one for everybody
+/// who holds `namespace`. Returns its probe socket.
+pub(crate) fn replace(
+    node: NodeId,
+    nodes: u8,
+    namespace: &OwnedFd,
+    hub: &OwnedFd,
+) -> io::Result<Socket> {
+    let (position, endpoints) =
+        (usize::from(node.0), Vec::from_iter(LinkMatrix::clear(nodes).endpoints()));
+    let routes = || NetlinkSocket::routes().map_err(io::Error::other);
+    let (old_route, site) = run_in(namespace.as_fd(), || {
+        Ok((routes()?, open_site(Endpoint::Node(node), None).map_err(io::Error::other)?))
+    })?;
+    let mut batch = Batch::default();
+    batch.move_link(format!("the eth0 of {node}"), ETH0_INDEX, site.namespace.as_fd());
+    old_route.commit(&batch).map_err(io::Error::other)?;
+    configure(&site, position, &endpoints).map_err(io::Error::other)?;
+    run_in(hub.as_fd(), routes)?
+        .await_link("its port", port_index(position))
+        .map_err(io::Error::other)?;
+    sys::replace_descriptor(namespace, &site.namespace)?;
+    Ok(site.probe)
 }
 
 /// Builds the world for so many nodes and their clients. The nodes' namespaces are made, unless
@@ -137,19 +189,27 @@ fn build_here(nodes: u8, given: &[PathBuf]) -> Result<World, NamespaceError> {
         );
     }
     route.commit(&cables).map_err(|error| refused_by(Piece::Veth, &error))?;
-    let mut world = World { endpoints: Vec::new(), probes: Vec::new(), ports: Vec::new(), hub };
+    let mut world = World { endpoints: Vec::new(), probes: Vec::new(), sockets: Vec::new(), hub };
     for (position, site) in sites.into_iter().enumerate() {
-        let port = sys::ipv4_packet_socket(port_index(position)).map_err(|(step, errno)| {
-            refused(Piece::PacketSocket, &format!("the port of {}, {step}", site.endpoint), errno)
-        })?;
+        let port = sys::protocol_socket(port_index(position), libc::ETH_P_IP).map_err(
+            |(step, errno)| {
+                refused(
+                    Piece::PacketSocket,
+                    &format!("the port of {}, {step}", site.endpoint),
+                    errno,
+                )
+            },
+        )?;
         configure(&site, position, &endpoints)?;
         route
             .await_link(&format!("the port of {}", site.endpoint), port_index(position))
             .map_err(|error| refused_by(Piece::Veth, &error))?;
         world.endpoints.push(Arc::new(site.namespace));
         world.probes.push(site.probe);
-        world.ports.push(port);
+        world.sockets.push(port);
     }
+    let ipv6 = sys::protocol_socket(0, libc::ETH_P_IPV6);
+    world.sockets.push(ipv6.map_err(|(step, errno)| refused(Piece::PacketSocket, step, errno))?);
     Ok(world)
 }
 
@@ -173,7 +233,7 @@ pub fn add_unconnected_interface(position: usize, ip: Ipv4Addr) -> Result<OwnedF
     pair.add_veth("the veth pair".into(), &NearEnd { name: "p0", index: PORT_INDEX }, &eth0);
     other_route.and_then(|it| it.commit(&pair)).map_err(no_link)?;
     settings.set_up("the loopback interface".into(), LOOPBACK_INDEX);
-    settings.add_address("the address".into(), ETH0_INDEX, ip, PREFIX_BITS);
+    settings.add_address("the address".into(), ETH0_INDEX, ip.into(), PREFIX_BITS);
     settings.set_up("eth0".into(), ETH0_INDEX);
     let route = NetlinkSocket::routes().map_err(no_link)?;
     route.commit(&settings).and_then(|()| route.await_link("eth0", ETH0_INDEX)).map_err(no_link)?;
@@ -195,15 +255,34 @@ fn open_site(endpoint: Endpoint, given: Option<&PathBuf>) -> Result<Site, Namesp
 
 fn configure(site: &Site, position: usize, endpoints: &[Endpoint]) -> Result<(), NamespaceError> {
     let of = |what: &str| format!("the {what} of {}", site.endpoint);
+    let assign = |addresses: &dyn Fn(Endpoint, usize) -> Vec<IpAddr>, prefix: u8| {
+        let mut batch = Batch::default();
+        for (other, endpoint) in endpoints.iter().enumerate() {
+            for address in addresses(*endpoint, other) {
+                match other == position {
+                    true => batch.add_address(of("address"), ETH0_INDEX, address, prefix),
+                    false => batch.add_neighbour(of("neighbour"), ETH0_INDEX, address, mac(other)),
+                }
+            }
+        }
+        site.route.commit(&batch)
+    };
+    let refuse = |error| refused_by(Piece::Veth, &error);
     let mut batch = Batch::default();
     batch.set_up(of("loopback interface"), LOOPBACK_INDEX);
-    batch.add_address(of("address"), ETH0_INDEX, address(site.endpoint), PREFIX_BITS);
     batch.set_up(of("eth0"), ETH0_INDEX);
-    for (other, endpoint) in endpoints.iter().enumerate().filter(|(other, _)| *other != position) {
-        let object = format!("the neighbour {endpoint} of {}", site.endpoint);
-        batch.add_neighbour(object, ETH0_INDEX, address(*endpoint), mac(other));
+    batch.add_route(of("multicast route"), ETH0_INDEX, GROUPS.0, GROUPS.1);
+    // Before the link is up, so that the kernel does not begin to test its own link-local address.
+    match assign(&ipv6_addresses, IPV6_PREFIX_BITS) {
+        // The kernel has no IPv6, or it is disabled.
+        Err(NetlinkError {
+            errno: Errno::EOPNOTSUPP | Errno::EAFNOSUPPORT | Errno::EACCES,
+            ..
+        }) => {}
+        result => result.map_err(refuse)?,
     }
-    site.route.commit(&batch).map_err(|error| refused_by(Piece::Veth, &error))
+    site.route.commit(&batch).map_err(refuse)?;
+    assign(&|endpoint, _| vec![address(endpoint).into()], PREFIX_BITS).map_err(refuse)
 }
 
 fn refused(piece: Piece, detail: &str, errno: Errno) -> NamespaceError {

@@ -1,6 +1,5 @@
 //! netlink: requests that go to the kernel together, and the little of its routing part that joins
-//! namespaces: links, addresses, neighbours. What filters packets is in
-//! [`crate::docker::bridge`].
+//! namespaces: links, addresses, neighbours. What filters packets is in [`crate::filter`].
 //!
 //! A [`Batch`] holds several requests, each with the name of its object. They go to the kernel in
 //! one message and every one is acknowledged, so that an error names what it is about.
@@ -13,11 +12,13 @@
 //!
 //! Sources: netlink(7), rtnetlink(7), Linux `include/uapi/linux/{rtnetlink,if_link,veth}.h`.
 
+use crate::ip_packet::octets;
 use nix::errno::Errno;
 use nix::sys::socket::{
-    AddressFamily, MsgFlags, SockFlag, SockProtocol, SockType, recv, send, socket,
+    AddressFamily, MsgFlags, SockFlag, SockProtocol, SockType, recv, send, setsockopt, socket,
+    sockopt,
 };
-use std::net::Ipv4Addr;
+use std::net::{IpAddr, Ipv4Addr};
 use std::os::fd::{AsRawFd, BorrowedFd, OwnedFd};
 use std::time::{Duration, Instant};
 
@@ -37,6 +38,9 @@ const OPER_UP: u8 = 6;
 const INFO_KIND: u16 = 1;
 const INFO_DATA: u16 = 2;
 const VETH_INFO_PEER: u16 = 1;
+/// A batch is one message, which the default buffer of a socket has room for up to this size.
+const DEFAULT_MESSAGE_BYTES_MAX: usize = 128 << 10;
+
 /// Acknowledgements come at once; a kernel that takes longer than this is not going to answer.
 const ACK_WAIT: Duration = Duration::from_secs(10);
 
@@ -65,6 +69,11 @@ impl NetlinkSocket {
         Self::open(SockProtocol::NetlinkNetFilter)
     }
 
+    /// To the part that lists and closes sockets.
+    pub(crate) fn socket_tables() -> Result<Self, NetlinkError> {
+        Self::open(SockProtocol::NetlinkSockDiag)
+    }
+
     fn open(protocol: SockProtocol) -> Result<Self, NetlinkError> {
         let failed = |errno| NetlinkError { object: "a netlink socket".to_owned(), errno };
         let flags = SockFlag::SOCK_CLOEXEC;
@@ -78,6 +87,11 @@ impl NetlinkSocket {
     /// Has all requests of a batch done. All are tried; the first failure is returned.
     pub(crate) fn commit(&self, batch: &Batch) -> Result<(), NetlinkError> {
         let whole = |errno| NetlinkError { object: "a netlink exchange".to_owned(), errno };
+        if batch.bytes.len() > DEFAULT_MESSAGE_BYTES_MAX {
+            // An ordinary user may only ask. If that is not enough, sending fails.
+            let _ = setsockopt(&self.0, sockopt::SndBufForce, &batch.bytes.len())
+                .or_else(|_| setsockopt(&self.0, sockopt::SndBuf, &batch.bytes.len()));
+        }
         send(self.0.as_raw_fd(), &batch.bytes, MsgFlags::empty()).map_err(whole)?;
         let mut failure = None;
         let mut left = batch.objects.len();
@@ -106,34 +120,66 @@ impl NetlinkSocket {
     /// some time after its carrier appears, and silently drops what is sent before.
     pub(crate) fn await_link(&self, object: &str, index: i32) -> Result<(), NetlinkError> {
         let failed = |errno| NetlinkError { object: object.to_owned(), errno };
-        let mut query = Batch::default();
-        query.frame(libc::RTM_GETLINK, |b| b.interface(index, false));
-        let mut buffer = vec![0; 64 << 10];
         let deadline = Instant::now() + ACK_WAIT;
         while Instant::now() < deadline {
-            send(self.0.as_raw_fd(), &query.bytes, MsgFlags::empty()).map_err(failed)?;
-            let length =
-                recv(self.0.as_raw_fd(), &mut buffer, MsgFlags::empty()).map_err(failed)?;
-            if let Some((_, code)) = acknowledgements(&buffer[..length]).next() {
-                return Err(failed(Errno::from_raw(-code)));
-            }
+            let link = self.describe_link(index).map_err(failed)?;
             // Sandboxed kernels report no state, and have no such delay.
-            if operational_state(&buffer[..length]).is_none_or(|state| state == OPER_UP) {
+            if link_attribute(&link, libc::IFLA_OPERSTATE).is_none_or(|[state]| state == OPER_UP) {
                 return Ok(());
             }
             std::thread::sleep(Duration::from_millis(1));
         }
         Err(failed(Errno::ENETDOWN))
     }
+
+    /// A numeric attribute of an interface, if both exist.
+    pub(crate) fn link_number(&self, index: i32, attribute: u16) -> Option<i32> {
+        link_attribute(&self.describe_link(index).ok()?, attribute).map(i32::from_ne_bytes)
+    }
+
+    fn describe_link(&self, index: i32) -> Result<Vec<u8>, Errno> {
+        let mut query = Batch::default();
+        query.frame(libc::RTM_GETLINK, |b| b.interface(index, false));
+        send(self.0.as_raw_fd(), &query.bytes, MsgFlags::empty())?;
+        let link = self.receive()?;
+        let refusal = acknowledgements(&link).next();
+        refusal.map_or(Ok(link), |(_, code)| Err(Errno::from_raw(-code)))
+    }
+
+    /// The bodies of all messages with which the kernel answers a query for a table.
+    pub(crate) fn dump(&self, kind: u16, query: &[u8]) -> Result<Vec<Vec<u8>>, Errno> {
+        let mut batch = Batch::default();
+        batch.message(0, kind, libc::NLM_F_DUMP, |b| b.fixed(query));
+        send(self.0.as_raw_fd(), &batch.bytes, MsgFlags::empty())?;
+        let mut rows = Vec::new();
+        loop {
+            for (kind, _, body) in messages(&self.receive()?) {
+                match (kind, body.first_chunk().map_or(0, |code| i32::from_ne_bytes(*code))) {
+                    (libc::NLMSG_DONE, 0) => return Ok(rows),
+                    (libc::NLMSG_DONE | libc::NLMSG_ERROR, code) => {
+                        return Err(Errno::from_raw(-code));
+                    }
+                    _ => rows.push(body.to_vec()),
+                }
+            }
+        }
+    }
+
+    fn receive(&self) -> Result<Vec<u8>, Errno> {
+        let mut datagram = vec![0; 64 << 10];
+        let length = recv(self.0.as_raw_fd(), &mut datagram, MsgFlags::empty())?;
+        datagram.truncate(length);
+        Ok(datagram)
+    }
 }
 
-/// The `IFLA_OPERSTATE` attribute of a message that describes a link.
-fn operational_state(message: &[u8]) -> Option<u8> {
+/// An attribute of a message that describes a link.
+fn link_attribute<const BYTES: usize>(message: &[u8], kind: u16) -> Option<[u8; BYTES]> {
     let mut attributes = message.get(HEADER_BYTES + INTERFACE_BYTES..)?;
     loop {
         let field = |at: usize| Some(u16::from_ne_bytes(*attributes.get(at..)?.first_chunk()?));
-        if field(2)? == libc::IFLA_OPERSTATE {
-            return attributes.get(4).copied();
+        if field(2)? == kind {
+            return attributes.get(4..)?.first_chunk().copied();
         }
         attributes = attributes.get(usize::from(field(0)?).max(4).next_multiple_of(4)..)?;
     }
@@ -141,19 +187,21 @@ fn operational_state(message: &[u8]) -> Option<u8> {
 
 /// The (sequence number, negative error code or zero) of every acknowledgement in a datagram.
 fn acknowledgements(datagram: &[u8]) -> impl Iterator<Item = (u32, i32)> {
-    let number = |at: usize| Some(i32::from_ne_bytes(datagram.get(at..at + 4)?.try_into().ok()?));
-    let mut at = 0;
+    let errors = messages(datagram).filter(|(kind, ..)| *kind == libc::NLMSG_ERROR);
+    errors.filter_map(|(_, sequence, body)| {
+        Some((sequence, i32::from_ne_bytes(*body.first_chunk()?)))
+    })
+}
+
+/// The type, the sequence number and the body of every message in a datagram.
+fn messages(mut datagram: &[u8]) -> impl Iterator<Item = (i32, u32, &[u8])> {
     std::iter::from_fn(move || {
-        loop {
-            let start = at;
-            let length = usize::try_from(number(start)?).ok().filter(|n| *n >= HEADER_BYTES)?;
-            at += length.next_multiple_of(4);
-            let kind = u16::from_ne_bytes(datagram.get(start + 4..start + 6)?.try_into().ok()?);
-            if i32::from(kind) == libc::NLMSG_ERROR {
-                let sequence = number(start + 8)?;
-                return Some((sequence as u32, number(start + HEADER_BYTES)?));
-            }
-        }
+        let header: &[u8; HEADER_BYTES] = datagram.first_chunk()?;
+        let length = u32::from_ne_bytes(*header.first_chunk()?) as usize;
+        let body = datagram.get(HEADER_BYTES..length.min(datagram.len()))?;
+        datagram = datagram.get(length.next_multiple_of(4)..).unwrap_or_default();
+        let kind = u16::from_ne_bytes([header[4], header[5]]);
+        Some((kind.into(), u32::from_ne_bytes(*header[8..].first_chunk()?), body))
     })
 }
 
@@ -191,27 +239,54 @@ impl Batch {
         self.request(object, libc::RTM_NEWLINK, 0, |b| b.interface(index, true));
     }
 
-    /// Gives an interface its address.
-    pub(crate) fn add_address(&mut self, object: String, index: i32, ip: Ipv4Addr, prefix: u8) {
+    /// Moves an interface to another namespace, where it is down and has no address.
+    pub(crate) fn move_link(&mut self, object: String, index: i32, namespace: BorrowedFd<'_>) {
+        self.request(object, libc::RTM_NEWLINK, 0, |b| {
+            b.interface(index, false);
+            b.attribute(libc::IFLA_NET_NS_FD, &namespace.as_raw_fd().to_ne_bytes());
+        });
+    }
+
+    /// Gives an interface an address, which it can use at once.
+    pub(crate) fn add_address(&mut self, object: String, index: i32, ip: IpAddr, prefix: u8) {
         self.request(object, libc::RTM_NEWADDR, libc::NLM_F_CREATE | libc::NLM_F_EXCL, |b| {
             // struct ifaddrmsg: family, prefix length, flags, scope, index
-            b.bytes.extend([libc::AF_INET as u8, prefix, 0, 0]);
+            b.bytes.extend([family(ip), prefix, libc::IFA_F_NODAD as u8, 0]);
             b.bytes.extend(index.to_ne_bytes());
-            b.attribute(libc::IFA_LOCAL, &ip.octets());
-            b.attribute(libc::IFA_ADDRESS, &ip.octets());
+            b.attribute(libc::IFA_LOCAL, &octets(ip));
+            b.attribute(libc::IFA_ADDRESS, &octets(ip));
+        });
+    }
+
+    /// Lets packets for a range of addresses leave through an interface.
+    pub(crate) fn add_route(&mut self, object: String, index: i32, range: Ipv4Addr, prefix: u8) {
+        self.request(object, libc::RTM_NEWROUTE, libc::NLM_F_CREATE | libc::NLM_F_EXCL, |b| {
+            // struct rtmsg: family, prefix lengths, type of service, table, origin, scope, type, flags
+            b.bytes.extend([libc::AF_INET as u8, prefix, 0, 0, libc::RT_TABLE_MAIN]);
+            b.bytes.extend([
+                libc::RTPROT_STATIC,
+                libc::RT_SCOPE_LINK,
+                libc::RTN_UNICAST,
+                0,
+                0,
+                0,
+                0,
+            ]);
+            b.attribute(libc::RTA_DST, &range.octets());
+            b.attribute(libc::RTA_OIF, &index.to_ne_bytes());
         });
     }
 
     /// A neighbour that never has to be asked for. Without it a one-way cut would turn into a
     /// two-way cut as soon as an ARP entry expires: the question passes, the answer does not.
-    pub(crate) fn add_neighbour(&mut self, object: String, index: i32, ip: Ipv4Addr, mac: Mac) {
+    pub(crate) fn add_neighbour(&mut self, object: String, index: i32, ip: IpAddr, mac: Mac) {
         self.request(object, libc::RTM_NEWNEIGH, libc::NLM_F_CREATE | libc::NLM_F_EXCL, |b| {
             // struct ndmsg: family, padding, index, state, flags, type
-            b.bytes.extend([libc::AF_INET as u8, 0, 0, 0]);
+            b.bytes.extend([family(ip), 0, 0, 0]);
             b.bytes.extend(index.to_ne_bytes());
             b.bytes.extend(libc::NUD_PERMANENT.to_ne_bytes());
             b.bytes.extend([0, 0]);
-            b.attribute(libc::NDA_DST, &ip.octets());
+            b.attribute(libc::NDA_DST, &octets(ip));
             b.attribute(libc::NDA_LLADDR, &mac);
         });
     }
@@ -292,6 +367,10 @@ pub(crate) struct FarEnd<'a> {
     pub(crate) namespace: BorrowedFd<'a>,
 }
 
+fn family(address: IpAddr) -> u8 {
+    (if address.is_ipv4() { libc::AF_INET } else { libc::AF_INET6 }) as u8
+}
+
 /// A name as an attribute.
 pub(crate) fn text(name: &str) -> Vec<u8> {
     [name.as_bytes(), &[0]].concat()
@@ -305,7 +384,12 @@ mod tests {
     #[test]
     fn a_neighbour_request_has_the_documented_bytes() {
         let mut batch = Batch::default();
-        batch.add_neighbour("n2".to_owned(), 2, Ipv4Addr::new(10, 77, 0, 2), [2, 0, 0, 0, 0, 9]);
+        batch.add_neighbour(
+            "n2".to_owned(),
+            2,
+            Ipv4Addr::new(10, 77, 0, 2).into(),
+            [2, 0, 0, 0, 0, 9],
+        );
         #[rustfmt::skip]
         let expected = if cfg!(target_endian = "little") { vec![
             48, 0, 0, 0,  28, 0, 5, 6,  0, 0, 0, 0,  0, 0, 0, 0,

@@ -69,6 +69,13 @@ pub(crate) fn enter_own_mounts() -> io::Result<()> {
     Ok(mount(None::<&str>, "/", None::<&str>, flags, None::<&str>)?)
 }
 
+/// The same, and what the thread mounts later also reaches the namespaces that are copied from it.
+pub(crate) fn enter_own_propagating_mounts() -> io::Result<()> {
+    enter_own_mounts()?;
+    let flags = MsFlags::MS_REC | MsFlags::MS_SHARED;
+    Ok(mount(None::<&str>, "/", None::<&str>, flags, None::<&str>)?)
+}
+
 /// See [`Nursery::show_own_processes`].
 pub(crate) fn mount_own_processes() {
     let flags = MsFlags::MS_NOSUID | MsFlags::MS_NODEV | MsFlags::MS_NOEXEC;

@@ -1,8 +1,9 @@
 //! The sockets of a process, from `/proc`. They tell a server from a helper beside it.
 
+use crate::clock::open_process;
 use crate::process_stat::ProcessStat;
 use crate::relatives::is_ours;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::PathBuf;
 
@@ -72,6 +73,38 @@ pub fn connected_socket_files() -> BTreeSet<PathBuf> {
         }
     }
     files
+}
+
+/// The Unix sockets that connect two of these processes' network namespaces, as the position of the
+/// caller, that of the server, and the path. No link fault reaches such a connection.
+pub(crate) fn unix_connections_between(processes: &[Option<i32>]) -> Vec<(usize, usize, PathBuf)> {
+    let network_of = |id: i32| fs::read_link(format!("/proc/{id}/ns/net")).ok();
+    let ids = Vec::from_iter(processes.iter().map(|pid| Some(open_process((*pid)?).ok()?.1)));
+    // The kernel lists both ends of a connection in the namespace of its caller.
+    let mut accepted = BTreeMap::new();
+    for (caller, id) in ids.iter().enumerate().filter_map(|(at, id)| Some((at, (*id)?))) {
+        let table = fs::read_to_string(format!("/proc/{id}/net/unix")).unwrap_or_default();
+        accepted.extend(table.lines().filter_map(|line| {
+            let inode: u64 = line.split_ascii_whitespace().nth(6)?.parse().ok()?;
+            Some((inode, (caller, parse_connected_file(line)?)))
+        }));
+    }
+    if accepted.is_empty() {
+        return Vec::new();
+    }
+    let networks = Vec::from_iter(ids.iter().map(|id| network_of((*id)?)));
+    let entries = fs::read_dir("/proc").into_iter().flatten().flatten();
+    let mut connections = Vec::new();
+    for id in entries.filter_map(|it| it.file_name().to_str()?.parse::<i32>().ok()) {
+        let network = network_of(id);
+        let Some(server) = networks.iter().position(|it| it.is_some() && *it == network) else {
+            continue;
+        };
+        let held = socket_inodes(id).into_iter().filter_map(|inode| accepted.get(&inode));
+        let foreign = held.filter(|(caller, _)| networks[*caller] != network);
+        connections.extend(foreign.map(|(caller, path)| (*caller, server, path.clone())));
+    }
+    connections
 }
 
 /// A socket that a server has accepted bears the path of its listener.

@@ -5,6 +5,7 @@
 //! `include/uapi/linux/if_packet.h`.
 
 use nix::errno::Errno;
+use nix::sys::signal::Signal;
 use nix::sys::socket::{AddressFamily, SockFlag, SockType, socket};
 use nix::sys::wait::waitpid;
 use nix::unistd::{ForkResult, Pid};
@@ -42,6 +43,13 @@ pub(crate) fn parent_namespace(of: &File) -> Result<File, Errno> {
         let parent = Errno::result(libc::ioctl(of.as_raw_fd(), libc::NS_GET_PARENT))?;
         Ok(File::from_raw_fd(parent))
     }
+}
+
+/// Lets a shared descriptor stand for another file, for all its holders at once.
+pub(crate) fn replace_descriptor(shared: &OwnedFd, file: &OwnedFd) -> Result<(), Errno> {
+    // SAFETY: both are open, and `shared` stays open throughout.
+    Errno::result(unsafe { libc::dup3(file.as_raw_fd(), shared.as_raw_fd(), libc::O_CLOEXEC) })
+        .map(drop)
 }
 
 /// The status of a process that its parent has waited for. Linux keeps it since 6.15.
@@ -90,6 +98,16 @@ pub(crate) fn is_thread_of(process: i32, thread: i32) -> bool {
     matches!(result, Ok(_) | Err(Errno::EPERM))
 }
 
+/// Signals a process through its descriptor, which cannot come to mean another process.
+pub(crate) fn signal_process(process: BorrowedFd<'_>, signal: Signal) -> Result<(), Errno> {
+    let (descriptor, no_details) = (process.as_raw_fd(), std::ptr::null::<libc::siginfo_t>());
+    // SAFETY: the call reads no memory if it gets no details.
+    let result = unsafe {
+        libc::syscall(libc::SYS_pidfd_send_signal, descriptor, signal as c_int, no_details, 0)
+    };
+    Errno::result(result).map(drop)
+}
+
 /// Ends this process at once: no destructor runs, no buffer is flushed a second time.
 pub fn exit_now(code: i32) -> ! {
     // SAFETY: `_exit` takes any number and never returns.
@@ -105,7 +123,8 @@ pub fn between_fork_and_exec(
     prepare: impl FnMut() -> io::Result<()> + Send + Sync + 'static,
 ) {
     // SAFETY: the callers (`process::prepare_child`, `shell::LocalShell`, `clock::warden::follow`,
-    // `descriptor_limit::restore_for`, the tracers and `disk::stacks`) make only system calls.
+    // `descriptor_limit::restore_for`, `SharedMemory::share_with`, the tracers and `disk::stacks`)
+    // make only system calls.
     unsafe {
         command.pre_exec(prepare);
     }
@@ -137,12 +156,22 @@ pub fn drop_capabilities() {
 /// # Errors
 /// Which step failed, and what the system said.
 pub(crate) fn packet_socket(interface_index: c_int) -> Result<OwnedFd, (&'static str, Errno)> {
-    socket_for_packets(interface_index, libc::ETH_P_ALL)
+    socket_for_packets(interface_index, libc::ETH_P_ALL, false)
 }
 
-/// The same for IPv4 only. Unlike that one, it does not get what an ingress rule has forwarded.
-pub(crate) fn ipv4_packet_socket(interface_index: c_int) -> Result<OwnedFd, (&'static str, Errno)> {
-    socket_for_packets(interface_index, libc::ETH_P_IP)
+/// The same, and it also hears what others send through the interface.
+pub(crate) fn two_way_packet_socket(
+    interface_index: c_int,
+) -> Result<OwnedFd, (&'static str, Errno)> {
+    socket_for_packets(interface_index, libc::ETH_P_ALL, true)
+}
+
+/// A packet socket for one protocol. Unlike those, it does not get what an ingress rule forwards.
+pub(crate) fn protocol_socket(
+    interface_index: c_int,
+    protocol: c_int,
+) -> Result<OwnedFd, (&'static str, Errno)> {
+    socket_for_packets(interface_index, protocol, false)
 }
 
 /// A packet socket that sends through one interface, and hears nothing.
@@ -150,12 +179,13 @@ pub(crate) fn ipv4_packet_socket(interface_index: c_int) -> Result<OwnedFd, (&'s
 /// # Errors
 /// Which step failed, and what the system said.
 pub(crate) fn deaf_packet_socket(interface_index: c_int) -> Result<OwnedFd, (&'static str, Errno)> {
-    socket_for_packets(interface_index, 0)
+    socket_for_packets(interface_index, 0, false)
 }
 
 fn socket_for_packets(
     interface_index: c_int,
     protocol: c_int,
+    hears_outgoing: bool,
 ) -> Result<OwnedFd, (&'static str, Errno)> {
     let fd = socket(
         AddressFamily::Packet,
@@ -166,7 +196,7 @@ fn socket_for_packets(
     .map_err(|errno| ("opening it", errno))?;
     set(&fd, libc::SOL_PACKET, libc::PACKET_VNET_HDR, 1)
         .map_err(|errno| ("setting PACKET_VNET_HDR", errno))?;
-    set(&fd, libc::SOL_PACKET, libc::PACKET_IGNORE_OUTGOING, 1)
+    set(&fd, libc::SOL_PACKET, libc::PACKET_IGNORE_OUTGOING, (!hears_outgoing).into())
         .map_err(|errno| ("setting PACKET_IGNORE_OUTGOING (Linux 4.20)", errno))?;
     // An ordinary user may not force a large buffer, but may ask for what the system allows.
     if set(&fd, libc::SOL_SOCKET, libc::SO_RCVBUFFORCE, RECEIVE_BUFFER_BYTES).is_err() {

@@ -268,6 +268,8 @@ pub struct Launch<'a> {
     pub tag: &'a str,
     /// Whether a fault of the run needs disks that can fail.
     pub needs_disks: bool,
+    /// Whether clocks can go wrong.
+    pub needs_clocks: bool,
 }
 
 /// The result of preparing an environment.

@@ -65,9 +65,6 @@ pub(super) fn of_setup(case: &TestCase, site: &Site) -> Warnings {
         let has_mounts = deployment.may_hold_earlier_data() && !deployment.outlives_run();
         found
             .note(Reason::TestData, (has_mounts && !case.is_exec()).then(|| large_keys.to_owned()));
-        if case.needs(Need::Links) {
-            found.not_tested(Reason::EnvironmentLimit, deployment.link_warnings());
-        }
     }
     let spared = "power failures spare the setup; to test it too: --check spare-setup=false";
     let loses_power = case.faults.iter().any(|it| it.needs.contains(&Need::Disk))
@@ -144,8 +141,8 @@ fn true_deadlines(case: &TestCase, site: &Site) -> Option<String> {
 pub(super) fn untranslated_deadlines() -> Vec<String> {
     let calls = targets_linux::clock::untranslated_waits();
     let has_unfiltered = calls.contains(targets_linux::clock::UNFILTERED_CONTAINERS);
-    let of_programs = "in containers without a seccomp filter, a program that starts during a \
-                       clock fault may see the real clock";
+    let of_programs = "in containers without a seccomp filter, direct system calls and a program \
+                       that starts during a clock fault may see the real clock";
     let of_programs = has_unfiltered.then(|| of_programs.to_owned());
     calls.into_iter().map(describe_true_deadlines).chain(of_programs).collect()
 }
@@ -153,7 +150,7 @@ pub(super) fn untranslated_deadlines() -> Vec<String> {
 fn describe_true_deadlines(calls: &str) -> String {
     format!(
         "under clock faults, waits until an absolute time follow the real clock in {calls}, so \
-         they end early or late by the amount of the skew (see \
+         only the wall clock is skewed there (see \
          docs/reference/faults.md#clocks-of-real-processes)"
     )
 }

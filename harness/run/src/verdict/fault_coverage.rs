@@ -5,6 +5,9 @@
 //! | a step of a scenario | every time | `unknown` |
 //! | a fault or a class in `--faults` | once | `unknown` |
 //! | a class of `mixed` or `all` | once | a warning, if another fault took effect |
+//!
+//! A single cut that the system has bypassed makes the run `unknown`: the other cuts may have held
+//! only because that path was idle.
 
 use checkers_core::history::model::{Effect, FaultSpan};
 use checkers_core::history::{Event, History};
@@ -94,6 +97,7 @@ enum Cause {
     NoTraffic,
     /// A kill or a pause that missed the server, or may have.
     MissedServer(Reason, String),
+    Bypassed(String),
 }
 
 impl Cause {
@@ -111,6 +115,7 @@ impl Cause {
             reason @ (Reason::KeptAnswering | Reason::EffectUnverified) => {
                 Self::MissedServer(reason, text)
             }
+            Reason::CutBypassed => Self::Bypassed(text),
             Reason::MissedLeader => Self::MissedLeader,
             Reason::Unconfirmed => Self::Unconfirmed(text),
             _ if entry.is_some_and(is_script) => Self::NoLeader,
@@ -124,6 +129,7 @@ impl Cause {
             Self::Skipped(reason, _) | Self::LeftOut(reason, _) | Self::MissedServer(reason, _) => {
                 *reason
             }
+            Self::Bypassed(_) => Reason::CutBypassed,
             Self::NoLeader => Reason::NoLeader,
             Self::MissedLeader => Reason::MissedLeader,
             Self::Unconfirmed(_) => Reason::Unconfirmed,
@@ -135,7 +141,11 @@ impl Cause {
     fn cannot_apply(&self) -> bool {
         !matches!(
             self,
-            Self::OutOfTime | Self::Skipped(..) | Self::Unconfirmed(_) | Self::MissedServer(..)
+            Self::OutOfTime
+                | Self::Skipped(..)
+                | Self::Unconfirmed(_)
+                | Self::MissedServer(..)
+                | Self::Bypassed(_)
         )
     }
 
@@ -178,7 +188,8 @@ impl Cause {
                 "add what they talk to, such as their database, as a role with `clients = false`, \
                  or check which network they use",
             ),
-            Self::MissedServer(Reason::EffectUnverified, why) => (
+            Self::Bypassed(why) => (format!("did not take effect: {why}"), "no fault reaches that path; let the nodes connect directly, or list the port"),
+Self::MissedServer(Reason::EffectUnverified, why) => (
                 format!("could not be verified: {why}"),
                 "make sure that `runs` names the process or container that listens on that port",
             ),
@@ -338,6 +349,9 @@ fn kinds(requested: &[String], injections: BTreeMap<u32, Injection>) -> BTreeMap
         if matches!(cause, None | Some(Cause::MissedLeader)) {
             effective.extend(entry.map(|entry| entry.class.name()));
         }
+        let is_bypassed = matches!(cause, Some(Cause::Bypassed(_)));
+        // It stands for itself, like a step, whatever became of the others of its kind.
+        let origin = if is_bypassed { Origin::Scenario } else { origin };
         let (label, is_optional) = match (origin, entry) {
             (Origin::Scenario, _) => {
                 (format!("fault {id} ({})", harmless(display_name(&name))), false)

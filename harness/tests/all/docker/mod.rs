@@ -3,6 +3,7 @@
 mod antithesis;
 mod assertions;
 mod clocks;
+mod conformance;
 mod exec;
 mod host_image;
 mod interruptions;

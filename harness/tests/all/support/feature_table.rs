@@ -14,7 +14,7 @@ const FEATURES: [(&str, &str, &str); 12] = [
     ("log patterns", "--check", "log-pattern=panic"),
     ("lost replies", "--faults", "lost-replies"),
     ("thread stalls", "--faults", "stall-threads"),
-    ("CPU limits", "--faults", "slow-cpu"),
+    ("CPU starvation", "--faults", "slow-cpu"),
     ("large values", "--value-size", "4096"),
     ("marked values", "--mark-values", ""),
     ("latency of healthy links", "--link-delay", "1ms..2ms"),

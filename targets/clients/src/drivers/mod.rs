@@ -327,7 +327,7 @@ pub fn missing_client() -> ConfigError {
 pub fn port(system: &Start, client: &ClientConfig, seat: Seat<'_>) -> Result<u16, ConfigError> {
     let driver = select(system, client)?;
     let node = seat.nodes[seat.me];
-    let host = format!("{}:", node.ip());
+    let host = format!("{}{}:", node.ip(), if node.is_ipv6() { "]" } else { "" });
     let mut port = driver.default_port(system, client).unwrap_or_else(|| seat.port());
     for address in driver.addresses(client) {
         let address = seat.fill(&address)?;

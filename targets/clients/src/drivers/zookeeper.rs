@@ -382,8 +382,9 @@ impl Dialect for ZooKeeper {
 
     fn address(&self, me: usize, nodes: &[SocketAddr]) -> std::result::Result<SocketAddr, String> {
         let filled = Seat::new(me, nodes).fill(&self.address).map_err(|e| e.to_string())?;
-        let whole = if filled.contains(':') { filled } else { format!("{filled}:{PORT}") };
-        let address = whole.parse::<SocketAddr>().ok().filter(|at| at.ip() == nodes[me].ip());
+        let address =
+            filled.parse().or_else(|_| filled.parse().map(|ip| SocketAddr::new(ip, PORT)));
+        let address = address.ok().filter(|at| at.ip() == nodes[me].ip());
         address.ok_or_else(|| {
             let address = &self.address;
             format!("zookeeper = {address:?}: not the node's address; use {{ip}}:2181")

@@ -3,7 +3,7 @@
 use super::protocols::{Class, Conversation, Event, Outcome, Request, hash};
 use super::responses::ErrorResponse;
 use std::collections::VecDeque;
-use std::net::SocketAddrV4;
+use std::net::SocketAddr;
 use std::sync::Arc;
 
 /// Some requests never get a reply, so older ones are forgotten.
@@ -12,8 +12,8 @@ const UNANSWERED_MAX: usize = 256;
 /// What matters of a packet.
 #[derive(Clone, Copy, Debug)]
 pub struct TcpSegment<'a> {
-    pub from: SocketAddrV4,
-    pub to: SocketAddrV4,
+    pub from: SocketAddr,
+    pub to: SocketAddr,
     pub opens: bool,
     pub finishes: bool,
     pub resets: bool,

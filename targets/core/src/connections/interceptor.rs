@@ -13,7 +13,7 @@ use super::{
 use crate::links::Endpoint;
 use crate::vec_map::VecMap;
 use std::collections::BTreeMap;
-use std::net::SocketAddrV4;
+use std::net::SocketAddr;
 
 const CONNECTIONS_MAX: usize = 4096;
 const HITS_MAX: usize = 100;
@@ -37,7 +37,7 @@ struct ActiveFault {
 pub struct Interceptor {
     faults: VecMap<u32, ActiveFault>,
     /// By the addresses of the caller and the server.
-    connections: BTreeMap<(SocketAddrV4, SocketAddrV4), Connection>,
+    connections: BTreeMap<(SocketAddr, SocketAddr), Connection>,
     calls: CallTable,
 }
 
@@ -168,7 +168,7 @@ impl Interceptor {
     }
 
     /// The caller and the server of a segment's connection, once they can be told apart.
-    fn track(&mut self, segment: TcpSegment<'_>) -> Option<(SocketAddrV4, SocketAddrV4)> {
+    fn track(&mut self, segment: TcpSegment<'_>) -> Option<(SocketAddr, SocketAddr)> {
         let TcpSegment { from, to, opens, payload, .. } = segment;
         let known =
             [(from, to), (to, from)].into_iter().find(|it| self.connections.contains_key(it));

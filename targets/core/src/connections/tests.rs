@@ -5,7 +5,7 @@ use super::*;
 use crate::links::NodeId;
 use crate::seed::{Seed, Stream};
 use std::collections::BTreeSet;
-use std::net::{Ipv4Addr, SocketAddrV4};
+use std::net::{Ipv4Addr, SocketAddr};
 
 const SERVER: Endpoint = Endpoint::Node(NodeId(0));
 const REQUESTS: [&str; 6] = ["BEGIN", "insert key", "COMMIT", "BEGIN", "insert charge", "COMMIT"];
@@ -15,9 +15,9 @@ fn hit_requests(mut fault: ConnectionFault, link: (Endpoint, Endpoint)) -> Vec<u
     let mut interceptor = Interceptor::default();
     fault.links.push(link);
     interceptor.begin(1, fault);
-    let (mut hit, server) = (Vec::new(), SocketAddrV4::new(Ipv4Addr::LOCALHOST, 5432));
+    let (mut hit, server) = (Vec::new(), SocketAddr::new(Ipv4Addr::LOCALHOST.into(), 5432));
     for now_ns in (0..100).map(|turn| turn * 40_000_000) {
-        let caller = SocketAddrV4::new(Ipv4Addr::LOCALHOST, 40_000 + hit.len() as u16);
+        let caller = SocketAddr::new(Ipv4Addr::LOCALHOST.into(), 40_000 + hit.len() as u16);
         let mut send = |link, from, to, text: &str| {
             let segment = TcpSegment {
                 from,
@@ -72,7 +72,7 @@ fn a_named_fault_counts_repetitions_once() {
         ("insert into outbox values (17)", "ok"),
         ("commit", "ok"),
     ];
-    let [caller, server] = [40_000, 5432].map(|it| SocketAddrV4::new(Ipv4Addr::LOCALHOST, it));
+    let [caller, server] = [40_000, 5432].map(|it| SocketAddr::new(Ipv4Addr::LOCALHOST.into(), it));
     for (effect, name, expected) in [
         (ConnectionEffect::DropReply, "LPOP", Some(2)),
         (ConnectionEffect::DropRequest, "LPOP", None),
@@ -114,7 +114,7 @@ fn play_segments(
     fault: Option<ConnectionFault>,
     segments: &[(u64, usize, usize, &str)],
 ) -> (Vec<Decision>, Vec<Call>) {
-    let [caller, server] = [40_000, 6379].map(|it| SocketAddrV4::new(Ipv4Addr::LOCALHOST, it));
+    let [caller, server] = [40_000, 6379].map(|it| SocketAddr::new(Ipv4Addr::LOCALHOST.into(), it));
     let mut interceptor = observing_interceptor(fault);
     let decisions = segments.iter().map(|&(time_ms, sequence, acknowledgment, text)| {
         let mut ends = [(Endpoint::Clients, caller), (SERVER, server)];
@@ -232,7 +232,7 @@ fn observe(
         };
         let mut ends = [(Endpoint::Clients, *port), (SERVER, 80)];
         ends.rotate_left((*is_reply).into());
-        let [from, to] = ends.map(|it| SocketAddrV4::new(Ipv4Addr::LOCALHOST, it.1));
+        let [from, to] = ends.map(|it| SocketAddr::new(Ipv4Addr::LOCALHOST.into(), it.1));
         let next = &mut sequences[usize::from(*is_reply)];
         let sequence = Some(std::mem::replace(next, next.wrapping_add(payload.len() as u32)));
         let segment = TcpSegment {

@@ -4,7 +4,7 @@ use crate::connections::TcpSegment;
 use checkers_core::value_path::marker::{DIGITS, Marker, leading_digits, trailing_digits};
 use checkers_core::value_path::trace::{Action, Trace, TraceEvent};
 use rustc_hash::FxHashMap;
-use std::net::SocketAddrV4;
+use std::net::SocketAddr;
 
 /// Beyond so many, the edges that wait for their neighbors are forgotten.
 const EDGES_MAX: usize = 1 << 16;
@@ -17,7 +17,7 @@ pub enum Passage {
 }
 
 /// A position in one direction of a connection. Simulated segments are in order, and have none.
-type Seam = (Passage, SocketAddrV4, SocketAddrV4, Option<u32>);
+type Seam = (Passage, SocketAddr, SocketAddr, Option<u32>);
 
 #[derive(Debug, Default)]
 pub struct PacketMarkers {

@@ -48,7 +48,7 @@ use std::io;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::pin::Pin;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 use tokio::sync::oneshot;
 
 /// The environment variable of a node whose disk loses what was not synced when the power fails.
@@ -80,13 +80,14 @@ pub fn await_disk(file: &Path) -> Result<(), NodeError> {
     let refuse = |reason: String| NodeError::Config { path: file.to_owned(), reason };
     let folder = file.parent().unwrap_or(Path::new("/"));
     let (over, source) = (format!(" {} ", folder.display()), format!(" - fuse {DISK_SOURCE} "));
-    let deadline = Instant::now() + DISK_WAIT;
+    // Milliseconds are counted, because the controller may set this process's clocks meanwhile.
+    let mut looks = 0..DISK_WAIT.as_millis();
     let is_there = || {
         let mounts = std::fs::read_to_string("/proc/self/mountinfo")?;
         Ok(mounts.lines().any(|line| line.contains(&over) && line.contains(&source)))
     };
     while !is_there().map_err(|error: io::Error| refuse(error.to_string()))? {
-        if Instant::now() > deadline {
+        if looks.next().is_none() {
             return Err(refuse("its disk was not mounted".to_owned()));
         }
         std::thread::sleep(Duration::from_millis(1));

@@ -42,6 +42,8 @@ const SIGNAL_POLL: Duration = Duration::from_millis(25);
 /// Makes the kernel repeat the call after a stop. A thread without a pending signal would see it.
 const ERESTARTNOHAND: i64 = 514;
 
+const PRIORITY_INHERITING_FUTEX: &str = "a priority-inheriting futex";
+
 /// What the warden answers: a result, or nothing to let the kernel carry the call out.
 type Answer = Option<i64>;
 
@@ -77,7 +79,30 @@ struct Wait {
 
 /// Whether a call that the filter picked is one for [`Waits::begin`].
 pub(super) fn has_deadline(call: &Call) -> bool {
-    ![libc::SYS_clock_gettime, libc::SYS_gettimeofday, SYS_TIME].contains(&call.number)
+    let readings = [
+        libc::SYS_clock_gettime,
+        libc::SYS_gettimeofday,
+        SYS_TIME,
+        libc::SYS_adjtimex,
+        libc::SYS_clock_adjtime,
+    ];
+    !readings.contains(&call.number)
+}
+
+/// The name of a call whose deadline cannot be translated, if it may be on a monotonic clock.
+pub(super) fn true_monotonic_wait(call: &Call) -> Option<&'static str> {
+    let [_, operation, _, _, clock, _] = call.arguments.map(|it| it as i32);
+    let is_on_wall_clock = operation & libc::FUTEX_CLOCK_REALTIME != 0;
+    let may_be_monotonic = matches!(
+        operation & libc::FUTEX_CMD_MASK,
+        libc::FUTEX_LOCK_PI2 | libc::FUTEX_WAIT_REQUEUE_PI
+    );
+    match call.number {
+        libc::SYS_futex if may_be_monotonic && !is_on_wall_clock => Some(PRIORITY_INHERITING_FUTEX),
+        libc::SYS_futex_waitv if clock == libc::CLOCK_MONOTONIC => Some("futex_waitv"),
+        libc::SYS_timer_settime => Some("timer_settime"),
+        _ => None,
+    }
 }
 
 impl Waits {
@@ -117,7 +142,7 @@ impl Waits {
                 )
             }
             libc::SYS_timerfd_settime => return set_timer(listener, &call, clocks).map(Some),
-            libc::SYS_futex => return Err(Untranslated("a priority-inheriting futex")),
+            libc::SYS_futex => return Err(Untranslated(PRIORITY_INHERITING_FUTEX)),
             libc::SYS_timer_settime => return Err(Untranslated("timer_settime")),
             libc::SYS_futex_waitv => return Err(Untranslated("futex_waitv")),
             _ => return Err(Untranslated("a POSIX message queue")),

@@ -65,6 +65,12 @@ pub(crate) fn open_process(pid: i32) -> io::Result<(OwnedFd, i32)> {
     id_in_proc(&descriptor).map(|id| (descriptor, id))
 }
 
+/// A pidfd and the directory in `/proc` of this process, and of each that comes from it.
+pub(crate) fn open_family(pid: i32) -> io::Result<Vec<(OwnedFd, PathBuf)>> {
+    let open = |member: Process| Some((sys::open_process(member.pid, false).ok()?, member.folder));
+    Ok(Process::new(pid)?.family()?.into_iter().filter_map(open).collect())
+}
+
 /// See "fdinfo" in pidfd_open(2).
 fn id_in_proc(descriptor: &OwnedFd) -> io::Result<i32> {
     let text = std::fs::read_to_string(format!("/proc/self/fdinfo/{}", descriptor.as_raw_fd()))?;

@@ -31,8 +31,8 @@ pub(super) const STARTUP_CALLS: [i64; 3] =
     [SYS_ARCH_PRCTL, libc::SYS_set_tid_address, libc::SYS_sched_getaffinity];
 
 /// Where the parts of [`time_rules`] begin.
-const SETS_UP: u8 = 7;
-const WHICH: u8 = 9;
+const SETS_UP: u8 = 9;
+const WHICH: u8 = 11;
 const WHO: u8 = 15;
 const PASS: u8 = 17;
 const TELL: u8 = 18;
@@ -130,17 +130,17 @@ fn time_rules() -> Vec<Instruction> {
         is(3, number(first), after_first, next(3)),
         is(4, number(second), after_second, next(4)),
         is(5, number(libc::SYS_gettimeofday), WHO, next(5)),
-        is(6, number(libc::SYS_clock_gettime), WHICH, PASS),
+        is(6, number(libc::SYS_adjtimex), TELL, next(6)),
+        is(7, number(libc::SYS_clock_adjtime), TELL, next(7)),
+        is(8, number(libc::SYS_clock_gettime), WHICH, PASS),
         // A program that begins says where its first thread keeps its data.
         load(FIRST_ARGUMENT),
-        is(8, ARCH_SET_FS, TELL, PASS),
-        // Clocks that count what a process has used, and those that wake machines, are left alone.
+        is(10, ARCH_SET_FS, TELL, PASS),
+        // Clocks that count what a process has used are left alone.
         load(FIRST_ARGUMENT),
-        jump(10, libc::BPF_JGT, 11, PASS, next(10)),
-        is(11, libc::CLOCK_PROCESS_CPUTIME_ID as u32, PASS, next(11)),
-        is(12, libc::CLOCK_THREAD_CPUTIME_ID as u32, PASS, next(12)),
-        is(13, libc::CLOCK_REALTIME_ALARM as u32, PASS, next(13)),
-        is(14, libc::CLOCK_BOOTTIME_ALARM as u32, PASS, WHO),
+        jump(12, libc::BPF_JGT, 11, PASS, next(12)),
+        is(13, libc::CLOCK_PROCESS_CPUTIME_ID as u32, PASS, next(13)),
+        is(14, libc::CLOCK_THREAD_CPUTIME_ID as u32, PASS, WHO),
         load(LAST_ARGUMENT),
         is(16, OURS, PASS, TELL),
         answer(libc::SECCOMP_RET_ALLOW),

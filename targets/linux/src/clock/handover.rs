@@ -5,19 +5,21 @@ use super::filter::filter;
 use super::syncs::{SyncTarget, note_missed};
 use super::sys::{calls, open_process};
 use super::{NodeClocks, warden};
-use crate::sys::has_file_capabilities;
+use crate::sys::{has_file_capabilities, leave_behind};
 use nix::errno::Errno;
 use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
 use nix::sched::{CloneFlags, setns};
+use nix::sys::signal::SigSet;
+use std::cell::Cell;
 use std::fs::{self, File};
 use std::io;
-use std::os::fd::AsFd;
+use std::os::fd::{AsFd, AsRawFd};
 use std::os::linux::net::SocketAddrExt;
 use std::os::unix::fs::MetadataExt;
 use std::os::unix::net::{SocketAddr, UnixListener, UnixStream};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 use targets_core::threads;
 
 /// How often a container looks for its controller, and how many times. The attempts are counted,
@@ -100,7 +102,6 @@ pub fn report_syncs() {
 /// The same for the calls that concern its clocks, too. With `has_clocks`, it waits for the
 /// controller, so that its program has the node's clocks from the start.
 pub fn report_calls(has_disks: bool, has_clocks: bool) {
-    let connect = || address("self").and_then(|address| UnixStream::connect_addr(&address));
     let stream = match has_clocks {
         true => (0..CONNECT_ATTEMPTS)
             .find_map(|_| connect().inspect_err(|_| std::thread::sleep(CONNECT_EVERY)).ok()),
@@ -116,14 +117,60 @@ pub fn report_calls(has_disks: bool, has_clocks: bool) {
     }
 }
 
+/// The same for the clocks of a container that starts before its controller. A process is left
+/// behind that lets every call pass until the controller takes over, so the service need not be
+/// restarted.
+pub fn report_calls_later() {
+    let Ok((ours, theirs)) = UnixStream::pair() else { return };
+    let ours = Cell::new(Some(ours));
+    let stand_in = || {
+        // Otherwise it would wait for ever if no filter is installed.
+        drop(ours.take());
+        let _ = stand_in_for_controller(&theirs);
+    };
+    if leave_behind(stand_in).is_ok()
+        && let Some(ours) = ours.take()
+    {
+        // Without a filter, the controller leaves the monotonic clocks alone and says so.
+        let _ = calls::install(&filter(true, false), &ours, || !may_need_new_privileges());
+    }
+}
+
+fn stand_in_for_controller(gate: &UnixStream) -> io::Result<()> {
+    let Some(listener) = calls::receive_descriptor(gate)? else { return Ok(()) };
+    // A signal for the service's process group must not leave its calls without an answer.
+    SigSet::all().thread_block()?;
+    let mut tried = Instant::now();
+    loop {
+        let mut polled = [PollFd::new(listener.as_fd(), PollFlags::POLLIN)];
+        if poll(&mut polled, CONNECT_EVERY.as_millis() as u16) == Ok(1)
+            && let Some(call) = calls::next(listener.as_fd())?
+        {
+            calls::answer(listener.as_fd(), &call, None);
+        }
+        if tried.elapsed() >= CONNECT_EVERY {
+            if let Ok(controller) = connect() {
+                return calls::send_descriptor(&controller, listener.as_raw_fd());
+            }
+            tried = Instant::now();
+        }
+    }
+}
+
+fn connect() -> io::Result<UnixStream> {
+    UnixStream::connect_addr(&address("self")?)
+}
+
 /// Whether the image has a program that a server's start may use, and that `no_new_privs` breaks.
+/// Root gains nothing from a setuid program, but the user that it becomes may need the capabilities
+/// of the server's file.
 fn may_need_new_privileges() -> bool {
+    let is_root = nix::unistd::geteuid().is_root();
     let path = std::env::var_os("PATH").unwrap_or_default();
     let mut programs = std::env::split_paths(&path).flat_map(fs::read_dir).flatten().flatten();
     programs.any(|program| match program.file_name().to_str() {
-        Some("sudo" | "doas") => true,
-        Some("gosu" | "su-exec") => {
-            program.metadata().is_ok_and(|it| it.mode() & libc::S_ISUID != 0)
+        Some("sudo" | "doas" | "gosu" | "su-exec") => {
+            !is_root && fs::metadata(program.path()).is_ok_and(|it| it.mode() & libc::S_ISUID != 0)
         }
         Some("ping" | "ping4" | "ping6" | "arping" | "clockdiff") => false,
         _ => has_file_capabilities(&program.path()),

@@ -23,8 +23,9 @@
 //! are not touched, and what is changed dies with the process. A process whose clocks are true
 //! again runs the kernel's instructions again.
 //!
-//! What a rate has made of a monotonic clock stays until the node is started again, see
-//! [`targets_core::node_clock::NodeClock`]; a wall clock is put right at once.
+//! When a fault ends, a wall clock is put right at once. A monotonic clock goes on from its reading
+//! at the true rate, so it may stay ahead or behind until the node is started again. That is
+//! harmless only if waits follow it. Where they cannot, the monotonic clocks are left alone.
 //!
 //! Limits: x86-64 and arm64. Who reads the processor's counter by himself sees the true time, as do
 //! time stamps of files. [`deadlines`] says which waits until an absolute time follow the node's
@@ -47,8 +48,10 @@ mod warden;
 pub(crate) use unnamed_files::UNNAMED_PREFIX;
 
 pub use deadlines::untranslated_waits;
-pub(crate) use family::{open_process, thread_directory};
-pub use handover::{accept_calls, note_container_command, report_calls, report_syncs};
+pub(crate) use family::{open_family, open_process, thread_directory};
+pub use handover::{
+    accept_calls, note_container_command, report_calls, report_calls_later, report_syncs,
+};
 pub(crate) use syncs::SyncTarget;
 pub use syncs::may_have_missed_syncs;
 pub(crate) use warden::follow;
@@ -140,6 +143,13 @@ struct State {
     untranslated: Option<&'static str>,
     /// Whether the calls of any start have reached a warden.
     has_warden: bool,
+    /// A call with which any start may have waited by a monotonic clock, and that the warden cannot
+    /// translate.
+    true_monotonic_wait: Option<&'static str>,
+    /// Whether the current fault includes the monotonic clocks.
+    skews_monotonic: bool,
+    /// How far the monotonic clocks were left ahead instead of standing still.
+    kept_ahead_ns: i64,
     /// Why a program of the node does not have these clocks.
     lost: Option<String>,
 }
@@ -161,6 +171,9 @@ impl NodeClocks {
     /// Lets clocks go like this from now on, in this process and in all that come from it.
     pub fn set(&self, which: Which, clock: &Clock, pid: Option<i32>) -> io::Result<()> {
         let mut state = self.state();
+        if state.asked[Which::All as usize] == Clock::default() {
+            state.choose_clocks();
+        }
         state.asked[which as usize] = *clock;
         let set_before_ns = state.set_at_ns;
         let applied = pid.map_or(Ok(()), |pid| state.apply_to_family(pid));
@@ -173,7 +186,9 @@ impl NodeClocks {
     /// The node is about to be started: what was made of its clocks is over, what is asked is not.
     pub fn begin(&self) {
         let mut state = self.state();
-        *state = State { asked: state.asked, has_warden: state.has_warden, ..State::default() };
+        let State { asked, has_warden, true_monotonic_wait, skews_monotonic, .. } = *state;
+        *state =
+            State { asked, has_warden, true_monotonic_wait, skews_monotonic, ..State::default() };
         state.set_now();
     }
 
@@ -190,13 +205,18 @@ impl NodeClocks {
     /// How far the clocks of a process are ahead now, or want to be, as its own memory says;
     /// nothing if nobody can see it, or if a program of the node sees other clocks.
     pub fn ahead_ns(&self, which: Which, pid: i32) -> Option<i64> {
-        if self.state().lost.is_some() {
-            return None;
-        }
+        let (which, kept_ahead_ns) = match (which, &*self.state()) {
+            (_, State { lost: Some(_), .. }) => return None,
+            (Which::All, state) if state.skews_monotonic => (Which::All, state.kept_ahead_ns),
+            _ => (Which::Wall, 0),
+        };
         let layout = Layout::new().ok()?;
         let clocks = Memory::of(&Process::new(pid).ok()?.folder, &layout).ok()?.settings().ok()?;
-        let clock = [sys::MONOTONIC, sys::WALL][which as usize];
-        Some(clocks.map_or(0, |clocks| clocks[which as usize].wants_ahead_ns(sys::now_ns(clock))))
+        let now_ns = sys::now_ns([sys::MONOTONIC, sys::WALL][which as usize]);
+        Some(
+            clocks.map_or(0, |clocks| clocks[which as usize].wants_ahead_ns(now_ns))
+                - kept_ahead_ns,
+        )
     }
 
     /// To be called after a container's clocks were set: its filter may have been refused.
@@ -213,16 +233,38 @@ impl NodeClocks {
         let by_call = || format!("it read the time with direct system calls {asked} times");
         let by_true_clock = |call| format!("its deadlines in {call} follow the real clock");
         let untranslated = state.untranslated.map(by_true_clock);
-        state.lost.clone().or(untranslated).or_else(|| (asked > 0).then(by_call))
+        let is_wall_only = !state.skews_monotonic && state.asked[0] != Clock::default();
+        let wall_only = is_wall_only.then(|| "wall clock only".to_owned());
+        state.lost.clone().or(wall_only).or(untranslated).or_else(|| (asked > 0).then(by_call))
     }
 }
 
 impl State {
+    /// Decides whether the next fault includes the monotonic clocks.
+    fn choose_clocks(&mut self) {
+        self.skews_monotonic = self.has_warden && self.true_monotonic_wait.is_none();
+    }
+
+    /// The node may have been started during a fault.
+    fn add_warden(&mut self) {
+        if !std::mem::replace(&mut self.has_warden, true) {
+            self.choose_clocks();
+            self.set_now();
+        }
+    }
+
     fn set_now(&mut self) {
         let now_ns = sys::now_ns(sys::MONOTONIC).cast_unsigned();
         let [all, wall] = &self.asked;
         let both = all.and(wall);
-        self.monotonic.set(all, now_ns);
+        let monotonic = if self.skews_monotonic { *all } else { Clock::default() };
+        if let Some(call) = self.true_monotonic_wait.filter(|_| monotonic != *all) {
+            deadlines::note_untranslated(call);
+        }
+        self.monotonic.set(&monotonic, now_ns);
+        if monotonic == Clock::default() {
+            self.kept_ahead_ns += self.monotonic.continue_from_reading(now_ns);
+        }
         if both == Clock::default() {
             self.wall = NodeClock::default();
         }
@@ -312,9 +354,15 @@ fn shown_ns(clocks: &Both, clock: i32) -> Option<i64> {
         libc::CLOCK_MONOTONIC
         | libc::CLOCK_MONOTONIC_RAW
         | libc::CLOCK_MONOTONIC_COARSE
-        | libc::CLOCK_BOOTTIME => Which::All,
-        libc::CLOCK_REALTIME | libc::CLOCK_REALTIME_COARSE | libc::CLOCK_TAI => Which::Wall,
+        | libc::CLOCK_BOOTTIME
+        | libc::CLOCK_BOOTTIME_ALARM => Which::All,
+        libc::CLOCK_REALTIME
+        | libc::CLOCK_REALTIME_COARSE
+        | libc::CLOCK_REALTIME_ALARM
+        | libc::CLOCK_TAI => Which::Wall,
         _ => return None,
     };
-    Some(clocks[which as usize].shown_ns(sys::now_ns(clock.into())))
+    // A machine without a real-time clock has no alarm clocks.
+    let now = nix::time::clock_gettime(clock.into()).ok()?;
+    Some(clocks[which as usize].shown_ns(now.tv_sec() * 1_000_000_000 + now.tv_nsec()))
 }

@@ -34,6 +34,18 @@ pub(super) fn now_ns(clock: nix::time::ClockId) -> i64 {
     now.tv_sec() * 1_000_000_000 + now.tv_nsec()
 }
 
+/// The size of `struct timex`.
+pub(super) const TIMEX_BYTES: usize = size_of::<libc::timex>();
+
+/// Calls adjtimex(2) with modes that only read. Returns the state of the clock and the structure.
+pub(super) fn read_timex(modes: u32) -> nix::Result<(i64, [u8; TIMEX_BYTES])> {
+    let mut timex = [0; TIMEX_BYTES];
+    timex[..4].copy_from_slice(&modes.to_ne_bytes());
+    // SAFETY: the buffer has the size of the structure, and outlives the call.
+    let state = unsafe { libc::syscall(libc::SYS_adjtimex, timex.as_mut_ptr()) };
+    nix::errno::Errno::result(state).map(|state| (state, timex))
+}
+
 /// A descriptor of a process, or of one of its threads (Linux 6.9).
 pub(super) fn open_process(pid: i32, is_thread: bool) -> io::Result<OwnedFd> {
     let flags = if is_thread { libc::O_EXCL } else { 0 };
@@ -102,10 +114,10 @@ tribunal_clock_gettime:                  # edi: which clock, rsi: where the answ
     shl     eax, 7
     lea     r8, [rip + tribunal_clock_settings]
     add     r8, rax
-    mov     eax, 0xd2                    # 1, 4, 6, 7: monotonic, raw, coarse, boot time
+    mov     eax, 0x2d2                   # 1, 4, 6, 7, 9: monotonic, raw, coarse, boot time
     bt      eax, edi
     jc      8f
-    mov     eax, 0x821                   # 0, 5, 11: wall, coarse, atomic time
+    mov     eax, 0x921                   # 0, 5, 8, 11: wall, coarse, alarm, atomic time
     bt      eax, edi
     jnc     3f
     add     r8, 64

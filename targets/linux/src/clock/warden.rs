@@ -14,18 +14,20 @@
 //! One warden goes with each start of a node, and hears all processes that come from it. It ends
 //! with the last of them. Should it end before, with this program, the nodes end too.
 
-use super::deadlines::{Untranslated, Waits, has_deadline, note_untranslated};
+use super::deadlines::{Untranslated, Waits, has_deadline, note_untranslated, true_monotonic_wait};
 use super::family::Process;
 use super::filter::{STARTUP_CALLS, SYS_OPEN, filter};
-use super::memory::{Layout, Memory};
+use super::memory::{Both, Layout, Memory};
 use super::syncs::{self, SyncTarget};
 use super::sys::calls::{self, Call};
+use super::sys::{read_timex, timers};
 use super::{NodeClocks, shown_ns, with_advice};
 use crate::sys::between_fork_and_exec;
 use nix::libc;
 use nix::poll::{PollFd, PollFlags, ppoll};
 use std::fs::OpenOptions;
 use std::io;
+use std::mem::offset_of;
 use std::os::fd::{AsFd, BorrowedFd, OwnedFd};
 use std::os::unix::fs::FileExt;
 use std::os::unix::net::UnixStream;
@@ -68,7 +70,7 @@ pub(super) fn serve(
                 syncs::note_missed();
             }
             let clocks = clocks.unwrap_or_default();
-            clocks.state().has_warden = true;
+            clocks.state().add_warden();
             Warden { clocks, disks, listener: listener.into() }.watch();
             return true;
         }
@@ -112,6 +114,9 @@ impl Warden {
                     self.open_unnamed(call);
                 }
                 Ok(Some(call)) if has_deadline(&call) => {
+                    if let Some(name) = true_monotonic_wait(&call) {
+                        self.clocks.state().true_monotonic_wait = Some(name);
+                    }
                     let clocks = self.clocks.state().clocks();
                     let begun = waits.begin(self.listener(), call, clocks.as_ref());
                     if let Err(Untranslated(name)) = begun {
@@ -185,6 +190,11 @@ impl Warden {
         let (clock, place, unit_ns) = match call.number {
             libc::SYS_clock_gettime => (first as i32, second, 1),
             libc::SYS_gettimeofday => (libc::CLOCK_REALTIME, first, 1000),
+            libc::SYS_adjtimex => return self.tell_timex(call, first, &clocks),
+            libc::SYS_clock_adjtime if first as i32 == libc::CLOCK_REALTIME => {
+                return self.tell_timex(call, second, &clocks);
+            }
+            libc::SYS_clock_adjtime => return None,
             _ => (libc::CLOCK_REALTIME, first, 0),
         };
         let now_ns = shown_ns(&clocks, clock)?;
@@ -199,6 +209,21 @@ impl Warden {
         let rest = now_ns % 1_000_000_000 / unit_ns;
         let time = [seconds, rest].map(i64::to_le_bytes).concat();
         self.store(call, place, &time).map(|()| 0)
+    }
+
+    /// Answers a call of the `adjtimex` family that only reads. The kernel decides about the others.
+    fn tell_timex(&self, call: &Call, place: u64, clocks: &Both) -> Option<i64> {
+        let modes = timers::read(call.thread, place).map(u32::from_ne_bytes);
+        let modes = modes.filter(|it| [0, libc::ADJ_OFFSET_SS_READ].contains(it))?;
+        let (clock_state, mut timex) = read_timex(modes).ok()?;
+        let status = i32::from_ne_bytes(*timex[offset_of!(libc::timex, status)..].first_chunk()?);
+        let unit_ns = if status & libc::STA_NANO == 0 { 1000 } else { 1 };
+        let now_ns = shown_ns(clocks, libc::CLOCK_REALTIME)?;
+        let time = [now_ns / 1_000_000_000, now_ns % 1_000_000_000 / unit_ns]
+            .map(i64::to_ne_bytes)
+            .concat();
+        timex[offset_of!(libc::timex, time)..][..time.len()].copy_from_slice(&time);
+        self.store(call, place, &timex).map(|()| clock_state)
     }
 
     /// Stores an answer where the caller wants it. What cannot be stored is left to the kernel,

@@ -8,7 +8,8 @@
 //!   output    status lines that nodes print
 //!   log       their logs, masked and bounded      log_watch   their lines as they are written
 //!   members   requests that change who votes      names   host names of nodes
-//!   shell     commands on a node
+//!   shell     commands on a node                  pace      nodes that a throttle slows down
+//!   power     what a power failure does to links, and shared_memory what it takes from memory
 //! ```
 //!
 //! Tear-down is `Drop`: nodes are killed, the switch stops, and the namespaces go with the last
@@ -21,10 +22,14 @@ mod members;
 pub mod names;
 pub mod network;
 pub mod output;
+mod pace;
 pub mod port_probe;
+mod power;
 pub mod process;
+mod shared_memory;
 pub mod shell;
 mod spec;
+mod throttle;
 
 pub use crate::disk::recording_time_ns;
 pub use log::{LOG_GAP, stamped_log, without_stamp};
@@ -35,6 +40,7 @@ pub use spec::{ClusterError, ClusterSpec, NODES_MAX, NodeFile, NodeLocation, Nod
 use crate::child_watch::ChildWatch;
 use crate::clock::Which;
 use crate::nursery::{self, Nursery};
+use crate::process_sockets::unix_connections_between;
 use checkers_core::history::model::Exit;
 use checkers_core::sorting::SharedSort;
 use members::Asker;
@@ -45,6 +51,7 @@ use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use output::NewsDesk;
 use process::{NO_DISKS, Place};
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 use std::os::fd::OwnedFd;
 use std::path::Path;
@@ -54,8 +61,8 @@ use std::time::Duration;
 use targets_core::address_book::AddressBook;
 use targets_core::connections::{ConnectionFault, Hits, InterceptionState};
 use targets_core::environment::{
-    Capabilities, Clock, Disk, Environment, EnvironmentError, LinkCounters, LinkSeen, MemberChange,
-    NodeEvent, NodeNews, ProcessSeen, Slowdown,
+    Capabilities, Clock, Crossing, Disk, Environment, EnvironmentError, LinkCounters, LinkSeen,
+    MemberChange, NodeEvent, NodeNews, ProcessSeen, Slowdown,
 };
 use targets_core::events::{Event, EventHub, FileDamage};
 use targets_core::links::{Endpoint, LinkMatrix, NodeId};
@@ -134,11 +141,6 @@ pub trait Deployment: std::fmt::Debug + Send + Sync {
         Vec::new()
     }
 
-    /// What the user should know before a run with network faults.
-    fn link_warnings(&self) -> Vec<String> {
-        Vec::new()
-    }
-
     /// How long something else than the run may take to start a node again.
     fn restart_delay(&self) -> Duration {
         Duration::ZERO
@@ -185,6 +187,11 @@ pub struct RealCluster {
     addresses: Vec<SocketAddr>,
     book: AddressBook,
     network: Box<dyn Network>,
+    /// What faults ask of the links.
+    links: LinkMatrix,
+    /// The nodes that have no power.
+    unplugged: BTreeSet<NodeId>,
+    paces: BTreeMap<NodeId, pace::Pace>,
     capabilities: Capabilities,
     children: Option<Children>,
     has_disks: bool,
@@ -265,6 +272,9 @@ impl RealCluster {
         let Parts { nodes, desk, addresses, network, namespaces, children, capabilities } = parts;
         Self {
             networks: (0..nodes.len()).map(|node| namespaces.get(node).cloned()).collect(),
+            links: LinkMatrix::clear(nodes.len() as u8),
+            unplugged: BTreeSet::new(),
+            paces: BTreeMap::new(),
             nodes,
             desk,
             book: AddressBook::from(&addresses[..]),
@@ -317,7 +327,7 @@ impl RealCluster {
     pub fn add_disks(&mut self) -> Result<(), EnvironmentError> {
         // Containers have mounts of their own.
         if let Some(children) = &self.children {
-            let entered = children.nursery.run(nursery::enter_own_mounts).flatten();
+            let entered = children.nursery.run(nursery::enter_own_propagating_mounts).flatten();
             entered.map_err(|error| EnvironmentError::Failed {
                 what: "creating private mounts for nodes".to_owned(),
                 reason: error.to_string(),
@@ -374,7 +384,8 @@ impl RealCluster {
     }
 
     /// To be called right before a node is killed, since that may end its process.
-    fn abandon_held_operation(&self, node: NodeId) {
+    fn abandon_held_operation(&mut self, node: NodeId) {
+        self.set_running(node, false);
         self.forget_children(node);
         // The thread waits for the disk, so its id is still its own.
         let end = |thread| _ = kill(Pid::from_raw(thread), Signal::SIGKILL);
@@ -441,6 +452,7 @@ impl RealCluster {
 
     /// Finds out where a node that has been started is, if nodes can move.
     fn locate(&mut self, node: NodeId) -> Result<(), EnvironmentError> {
+        self.set_running(node, true);
         let position = usize::from(node.0);
         if let (Some(watch), Some(pid)) = (&self.child_watch, self.nodes[position].local_process())
         {
@@ -490,6 +502,7 @@ impl RealCluster {
             }
         }
         for node in lost {
+            self.set_running(node, false);
             self.network.lose(node);
         }
         if self.children.as_ref().is_some_and(|children| children.inherits_orphans) {
@@ -518,6 +531,7 @@ impl Environment for RealCluster {
         // A node that has died by itself may be started again: its death is noticed first.
         self.notice_deaths();
         self.node(node)?;
+        self.plug_in(&[node])?;
         self.hub().into_iter().for_each(|hub| hub.node_starts(node));
         let seen = self.nodes[usize::from(node.0)].start(&self.desk)?;
         self.locate(node)?;
@@ -527,6 +541,10 @@ impl Environment for RealCluster {
 
     fn start_together(&mut self, nodes: &[NodeId]) -> Vec<Result<ProcessSeen, EnvironmentError>> {
         self.notice_deaths();
+        if self.plug_in(nodes).is_err() {
+            // Each reports the error by itself.
+            return nodes.iter().map(|node| self.start(*node)).collect();
+        }
         if let Some(hub) = self.hub() {
             nodes.iter().for_each(|node| hub.node_starts(*node));
         }
@@ -551,7 +569,10 @@ impl Environment for RealCluster {
     }
 
     fn about_to_power_off(&mut self, nodes: &[NodeId]) {
-        if !self.has_disks {
+        if self.has_disks {
+            // None of them may notice the end of another. Their power failures report an error.
+            let _ = self.unplug(nodes);
+        } else {
             self.notice_deaths();
             at_once(chosen(&mut self.nodes, nodes), |(_, place)| place.about_to_power_off());
         }
@@ -660,17 +681,35 @@ impl Environment for RealCluster {
         // A thread that waits for the disk cannot be stopped.
         self.hub().into_iter().for_each(|hub| hub.release(node));
         self.set_probes_paused(node, true);
+        self.set_running(node, false);
         self.node(node)?.pause()
     }
 
     fn resume(&mut self, node: NodeId) -> Result<ProcessSeen, EnvironmentError> {
         self.notice_deaths();
-        self.node(node)?.resume().inspect(|_| self.set_probes_paused(node, false))
+        let seen = self.without_throttle(node, |it| it.node(node)?.resume())?;
+        self.set_probes_paused(node, false);
+        self.set_running(node, true);
+        Ok(seen)
     }
 
     fn set_links(&mut self, matrix: &LinkMatrix) -> Result<(), EnvironmentError> {
         self.has_link_faults.store(matrix.touched().next().is_some(), Ordering::Relaxed);
-        self.network.set(matrix)
+        self.links.clone_from(matrix);
+        self.apply_links()
+    }
+
+    fn take_crossings(&mut self) -> Vec<Crossing> {
+        let processes = Vec::from_iter(self.nodes.iter().map(|it| it.local_process()));
+        let mut crossings = self.network.take_crossings();
+        for (caller, server, file) in unix_connections_between(&processes) {
+            let [caller, server] = [caller, server].map(|it| Endpoint::at(it, processes.len()));
+            let path = format!("the Unix socket {}", file.display());
+            crossings.push(Crossing { from: caller, to: server, path: path.clone() });
+            crossings.push(Crossing { from: server, to: caller, path });
+        }
+        crossings.retain(|it| self.links.link(it.from, it.to).drop);
+        crossings
     }
 
     fn begin_connection_fault(
@@ -705,18 +744,22 @@ impl Environment for RealCluster {
     fn set_clock(&mut self, node: NodeId, clock: &Clock) -> Result<(), EnvironmentError> {
         self.notice_deaths();
         self.code.detach(node);
-        self.node(node)?.set_clock(Which::All, clock)
+        self.without_throttle(node, |it| it.node(node)?.set_clock(Which::All, clock))
     }
 
     fn set_wall_clock(&mut self, node: NodeId, clock: &Clock) -> Result<(), EnvironmentError> {
         self.notice_deaths();
         self.code.detach(node);
-        self.node(node)?.set_clock(Which::Wall, clock)
+        self.without_throttle(node, |it| it.node(node)?.set_clock(Which::Wall, clock))
     }
 
     fn set_pace(&mut self, node: NodeId, step_us: u32) -> Result<(), EnvironmentError> {
         self.notice_deaths();
-        self.node(node)?.set_pace(step_us)
+        self.slow_down(node, Duration::from_micros(step_us.into()))
+    }
+
+    fn cpu_share(&self, node: NodeId) -> Option<f64> {
+        self.paces.get(&node)?.throttle.as_ref()?.cpu_share()
     }
 
     fn set_disk(&mut self, node: NodeId, disk: &Disk) -> Result<(), EnvironmentError> {
@@ -738,12 +781,7 @@ impl Environment for RealCluster {
         survivors: &Survivors,
     ) -> Result<ProcessSeen, EnvironmentError> {
         self.notice_deaths();
-        self.forget_children(node);
-        self.node(node)?.node_disks().into_iter().for_each(|disk| disk.set_power(false));
-        self.abandon_held_operation(node);
-        let seen = self.node(node)?.power_off(survivors);
-        self.node(node)?.node_disks().into_iter().for_each(|disk| disk.set_power(true));
-        seen
+        self.cut_power(node, survivors)
     }
 
     fn trace_packets(&mut self) {
@@ -851,6 +889,7 @@ impl Environment for RealCluster {
 
 impl Drop for RealCluster {
     fn drop(&mut self) {
+        self.paces.clear();
         at_once(self.nodes.iter_mut().collect(), |node| node.let_go());
     }
 }

@@ -1,15 +1,15 @@
 //! The links of a real cluster, and the implementation that the packet switch gives them.
 
 use super::{ClusterError, ClusterSpec, NODE_PORT};
-use crate::namespace;
 use crate::probe::Prober;
 use crate::switch::{Cables, Switch};
+use crate::{namespace, socket_reset};
 use std::net::SocketAddr;
-use std::os::fd::OwnedFd;
+use std::os::fd::{AsFd, OwnedFd};
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
-use targets_core::environment::{EnvironmentError, LinkCounters, LinkSeen};
+use targets_core::environment::{Crossing, EnvironmentError, LinkCounters, LinkSeen};
 use targets_core::events::EventHub;
 use targets_core::links::{Endpoint, LinkMatrix, NodeId};
 
@@ -37,6 +37,16 @@ pub trait Network: std::fmt::Debug + Send {
     /// See [`Environment::link_traffic`](targets_core::environment::Environment::link_traffic).
     fn link_traffic(&self, _from: Endpoint, _to: Endpoint) -> Option<u64> {
         None
+    }
+
+    /// See [`Environment::take_crossings`](targets_core::environment::Environment::take_crossings).
+    fn take_crossings(&mut self) -> Vec<Crossing> {
+        Vec::new()
+    }
+
+    /// Makes a node that has lost power forget its connections. Its links are cut meanwhile.
+    fn reset_stack(&mut self, _node: NodeId) -> std::io::Result<()> {
+        Ok(())
     }
 
     /// Reports connections and large transfers between nodes, if every packet is seen.
@@ -79,6 +89,18 @@ pub struct SwitchedNetwork {
     pub clients: Arc<OwnedFd>,
     /// Gives the position of each endpoint.
     pub matrix: LinkMatrix,
+    pub stacks: NodeStacks,
+}
+
+/// Whose the network namespaces of the nodes are.
+#[derive(Debug)]
+pub enum NodeStacks {
+    /// The run has created them, and can replace them.
+    Own { namespaces: Vec<Arc<OwnedFd>>, hub: OwnedFd },
+    /// They belong to containers that outlive the nodes.
+    Sandboxes(Vec<Arc<OwnedFd>>),
+    /// Each start of a node has a new one.
+    OfEachStart,
 }
 
 /// Network namespaces that are cabled to the switch.
@@ -93,14 +115,21 @@ impl Cabled {
     /// The nodes' namespaces are created, unless `existing` names their files.
     pub fn build(spec: &ClusterSpec, existing: Option<Vec<PathBuf>>) -> Result<Self, ClusterError> {
         let nodes = spec.nodes;
+        let are_own = existing.is_none();
         let mut world = namespace::build(nodes, existing).map_err(ClusterError::environment)?;
         let at = |id| SocketAddr::from((namespace::address(Endpoint::Node(id)), NODE_PORT));
-        let wire = Box::new(Cables { ports: world.ports, hub: world.hub });
+        let hub = world.hub.try_clone().map_err(ClusterError::Thread)?;
+        let wire = Box::new(Cables { sockets: world.sockets, hub: world.hub });
         let switch = Switch::start(wire, nodes, spec.seed).map_err(ClusterError::Thread)?;
         let prober = Prober::new(world.probes.into_iter().map(Some).collect(), nodes);
         let clients = world.endpoints.remove(usize::from(nodes));
+        let stacks = match are_own {
+            true => NodeStacks::Own { namespaces: world.endpoints.clone(), hub },
+            false => NodeStacks::Sandboxes(world.endpoints.clone()),
+        };
+        let matrix = LinkMatrix::clear(nodes);
         Ok(Self {
-            network: SwitchedNetwork { switch, prober, clients, matrix: LinkMatrix::clear(nodes) },
+            network: SwitchedNetwork { switch, prober, clients, matrix, stacks },
             addresses: spec.node_ids().map(at).collect(),
             namespaces: world.endpoints,
         })
@@ -130,6 +159,27 @@ impl Network for SwitchedNetwork {
 
     fn link_traffic(&self, from: Endpoint, to: Endpoint) -> Option<u64> {
         Some(self.switch.traffic(self.matrix.position(from), self.matrix.position(to)))
+    }
+
+    fn take_crossings(&mut self) -> Vec<Crossing> {
+        // A switch that has died says so when links are set.
+        self.switch.take_crossings().unwrap_or_default()
+    }
+
+    fn reset_stack(&mut self, node: NodeId) -> std::io::Result<()> {
+        let position = usize::from(node.0);
+        match &self.stacks {
+            NodeStacks::Own { namespaces, hub } => {
+                let probe =
+                    namespace::replace(node, self.matrix.nodes(), &namespaces[position], hub)?;
+                self.prober.set(position, Some(probe));
+                Ok(())
+            }
+            NodeStacks::Sandboxes(namespaces) => {
+                namespace::run_in(namespaces[position].as_fd(), socket_reset::destroy_tcp_sockets)
+            }
+            NodeStacks::OfEachStart => Ok(()),
+        }
     }
 
     fn watch_events(&self, hub: &Arc<EventHub>) {

@@ -15,6 +15,7 @@
 
 use super::log::Copying;
 use super::output::{NewsDesk, read_status};
+use super::shared_memory::SharedMemory;
 use super::shell::{LocalShell, NodeShell};
 use crate::clock::{NodeClocks, SyncTarget, Which, follow};
 use crate::disk::NodeDisk;
@@ -55,7 +56,7 @@ pub struct Program {
 }
 
 /// Why a node cannot be slowed down.
-pub const NO_PACE: &str = "a CPU limit can be set only on containers that the run creates";
+pub const NO_PACE: &str = "only local nodes and containers that the run starts can be slowed down";
 
 /// Why a node cannot be deleted.
 pub(crate) const NO_DELETION: &str = "only existing Kubernetes pods can be deleted";
@@ -162,13 +163,6 @@ pub trait Place: std::fmt::Debug + Send {
     /// called before the first start.
     fn follow_clocks(&mut self) {}
 
-    /// Lets the node take so long for every input; zero is as fast as it can.
-    fn set_pace(&mut self, step_us: u32) -> Result<(), EnvironmentError> {
-        let _ = step_us;
-        let reason = NO_PACE.to_owned();
-        Err(EnvironmentError::Unsupported { what: "slowing a node down", reason })
-    }
-
     /// Gives the node a disk that can fail, from its first start on.
     fn add_disk(&mut self) -> Result<(), EnvironmentError> {
         Err(EnvironmentError::Unsupported { what: "making a disk fail", reason: NO_DISKS.into() })
@@ -246,6 +240,8 @@ pub struct Node {
     follows_clocks: bool,
     settings: NodeSettings,
     disk: Option<NodeDisk>,
+    /// Present with the disk, because only then can the node lose power.
+    memory: Option<Arc<SharedMemory>>,
     state: State,
     how_gone: String,
     /// Counts starts, so that the last words of one process are not taken for its successor's.
@@ -273,6 +269,7 @@ impl Node {
             follows_clocks: false,
             settings: NodeSettings::new(),
             disk: None,
+            memory: None,
             state,
             how_gone,
             generation: 0,
@@ -396,6 +393,9 @@ impl Place for Node {
         let disk = NodeDisk::new(&self.folder).map(NodeDisk::with_data_directory);
         self.disk =
             Some(disk.map_err(|error| self.failed("create a disk for", &error.to_string()))?);
+        let memory = SharedMemory::for_node(&self.nursery, &self.folder);
+        self.memory =
+            Some(memory.map_err(|error| self.call_failed("create shared memory for", &error))?);
         Ok(())
     }
 
@@ -417,6 +417,8 @@ impl Place for Node {
             Some(disk) => disk.lose(survivors).and_then(|()| disk.unmount(&self.nursery)),
             None => return Err(self.failed("power off", NO_DISKS)),
         };
+        let lost =
+            lost.and_then(|()| self.memory.iter().try_for_each(|it| it.clear(&self.nursery)));
         lost.map_err(|error| self.call_failed("power off", &error))?;
         Ok(seen)
     }
@@ -446,6 +448,8 @@ impl Place for Node {
         }
         command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped());
         command.envs(settings_variable(&self.settings).map(|it| (SETTINGS_VARIABLE, it)));
+        let shared = self.memory.iter().try_for_each(|it| it.share_with(&mut command));
+        shared.map_err(|error| self.call_failed("start", &error))?;
         let label = targets_core::node_names::installed().get(usize::from(self.id.0));
         prepare_child(&mut command, self.network.clone(), label.map(|label| label.name.as_str()));
         self.clocks.begin();
@@ -514,6 +518,7 @@ impl Place for Node {
             directory: self.folder.clone(),
             network: self.network.clone(),
             disk: self.sync_target(),
+            memory: self.memory.clone(),
             nursery: Arc::downgrade(&self.nursery),
             environment: self.program.environment.clone(),
         }))

@@ -1,6 +1,7 @@
 //! Commands on a node, beside its own processes: in its network and with its files. They are lists
 //! of words, and no shell of the operating system reads them.
 
+use super::shared_memory::SharedMemory;
 use crate::clock::{SyncTarget, follow};
 use crate::nursery::Nursery;
 use crate::sys;
@@ -157,6 +158,7 @@ pub(super) struct LocalShell {
     pub(super) directory: PathBuf,
     pub(super) network: Option<Arc<OwnedFd>>,
     pub(super) disk: Option<SyncTarget>,
+    pub(super) memory: Option<Arc<SharedMemory>>,
     /// Nodes end with the nursery, so a command must not keep it.
     pub(super) nursery: Weak<Nursery>,
     /// Marks processes as the run's.
@@ -182,6 +184,7 @@ impl LocalShell {
         command.args(arguments).current_dir(&wanted.directory).process_group(0);
         command.envs(self.environment.clone()).envs(wanted.environment.clone());
         command.stdin(Stdio::null()).stdout(writer.try_clone().map_err(failed)?).stderr(writer);
+        self.memory.iter().try_for_each(|it| it.share_with(&mut command)).map_err(failed)?;
         let network = self.network.clone();
         sys::between_fork_and_exec(&mut command, move || {
             network.iter().try_for_each(|network| setns(network, CloneFlags::CLONE_NEWNET))?;

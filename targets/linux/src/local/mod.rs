@@ -12,7 +12,7 @@ pub use loopback::Loopback;
 pub use loopback::PortError;
 
 use super::cluster::network::Cabled;
-use super::cluster::process::{NO_PACE, Node, Place, Program};
+use super::cluster::process::{Node, Place, Program};
 use super::cluster::{Children, ClusterError, ClusterSpec, Deployment, Parts, RealCluster};
 use crate::enclosure::Enclosed;
 use crate::nursery::Nursery;
@@ -24,7 +24,7 @@ use targets_core::links::NodeId;
 
 /// What processes of this machine support if the machine allows every mechanism.
 pub fn supported() -> Capabilities {
-    Capabilities { pace: Err(NO_PACE.to_owned()), ..Capabilities::ALL }
+    Capabilities::ALL
 }
 
 /// Processes in network namespaces of their own, joined by the packet switch.

@@ -11,6 +11,7 @@
 //! waits in a cable's socket when the links are set is judged by the new setting: when
 //! [`Switch::set`] returns, no packet passes under the old one any more.
 
+pub mod attachment;
 mod fabric;
 mod offload;
 pub(crate) mod packet;
@@ -19,7 +20,7 @@ pub mod taps;
 mod tcp;
 mod wire;
 
-pub use wire::Directory;
+pub use attachment::Directory;
 pub(crate) use wire::{Cables, Wire};
 
 use crate::sys::{self, BURST_MAX, Burst};
@@ -27,12 +28,12 @@ use checkers_core::value_path::trace::Trace;
 use fabric::{Counters, Fabric, Offered};
 use nix::errno::Errno;
 use nix::poll::{PollFd, PollFlags, ppoll};
-use nix::sys::socket::{MsgFlags, send};
+
 use nix::sys::time::{TimeSpec, TimeValLike};
 use nix::time::ClockId;
 use offload::Offload;
 use std::io::{Read, Write};
-use std::os::fd::{AsFd, AsRawFd};
+use std::os::fd::AsFd;
 use std::os::unix::net::UnixStream;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -42,7 +43,7 @@ use std::time::{Duration, Instant};
 use targets_core::connections::{
     Call, ConnectionFault, Decision, Hits, InterceptionState, Interceptor,
 };
-use targets_core::environment::{EnvironmentError, LinkCounters};
+use targets_core::environment::{Crossing, EnvironmentError, LinkCounters};
 use targets_core::events::EventHub;
 use targets_core::links::{Endpoint, LinkMatrix};
 use targets_core::markers::{PacketMarkers, Passage};
@@ -59,6 +60,9 @@ const TIMER_SLACK_NS: u64 = 1;
 
 /// Further packets of held replies are dropped, and TCP sends them again.
 const HELD_PACKETS_MAX: usize = 1024;
+
+/// A socket's buffer holds fewer bursts than this.
+const BUFFERED_BURSTS_MAX: usize = 1024;
 
 /// Why the switch has not obeyed.
 #[derive(Debug, thiserror::Error)]
@@ -83,6 +87,7 @@ enum Order {
     Inspect(u32, Sender<InterceptionState>),
     Set(LinkMatrix),
     Learn(Directory),
+    TakeCrossings(Sender<Vec<Crossing>>),
     Watch(Arc<EventHub>),
     Offload,
     TraceMarkers,
@@ -167,6 +172,13 @@ impl Switch {
     /// Tells it who has which address now. Returns when it is done.
     pub fn learn(&self, directory: Directory) -> Result<(), SwitchError> {
         self.order(Order::Learn(directory))
+    }
+
+    /// The packets that have bypassed a cut since the last call.
+    pub(crate) fn take_crossings(&self) -> Result<Vec<Crossing>, SwitchError> {
+        let (sender, crossings) = channel();
+        self.order(Order::TakeCrossings(sender))?;
+        crossings.recv().map_err(|_| SwitchError::Died)
     }
 
     /// Reports the events of the traffic between nodes from now on.
@@ -332,6 +344,10 @@ impl Rim {
                     Ok(())
                 }
                 Order::Learn(directory) => self.wire.learn(directory),
+                Order::TakeCrossings(sender) => {
+                    let _ = sender.send(self.wire.take_crossings());
+                    Ok(())
+                }
                 Order::Watch(hub) => {
                     self.traffic = Some(TrafficWatch::new(hub, self.fabric.ports() - 1));
                     Ok(())
@@ -364,14 +380,19 @@ impl Rim {
         }
         if self.wire.prepare(&carried)? {
             for input in 0..self.wire.inputs().len() {
-                self.forward(input, burst);
+                for _ in 0..BUFFERED_BURSTS_MAX {
+                    self.forward(input, burst);
+                    if burst.packets().count() < BURST_MAX {
+                        break;
+                    }
+                }
             }
         }
         self.fabric.set(matrix, self.now_ns());
         self.matrix.clone_from(matrix);
-        self.wire.adopt();
         // What was under way on healed links goes out before the caller learns of it.
         self.deliver_due();
+        self.wire.adopt(&carried);
         let Some(offload) = &mut self.offload else { return Ok(()) };
         offload.extend(&carried).map_err(|error| error.to_string())
     }
@@ -381,15 +402,18 @@ impl Rim {
         burst.receive(tap);
         let (now_ns, ports) = (self.now_ns(), self.fabric.ports());
         for packet in burst.packets().flatten() {
-            if let Some(link) = packet::source(packet).zip(packet::destination(packet, ports)) {
-                self.observe_traffic(link, now_ns, packet);
+            let Some(ethernet) = packet::Ethernet::of(packet) else { continue };
+            let ends =
+                [ethernet.source, ethernet.destination].map(|it| packet::position(it, ports));
+            if let [Some(from), Some(to)] = ends {
+                self.observe_traffic((from, to), now_ns, packet);
             }
         }
     }
 
     fn observe_traffic(&mut self, link: (usize, usize), now_ns: u64, packet: &[u8]) {
         let Some(traffic) = &mut self.traffic else { return };
-        let length = packet.len().saturating_sub(packet::payload_start(packet).unwrap_or(0));
+        let length = packet::payload(packet).map_or(0, <[u8]>::len);
         traffic.observe(link, now_ns, packet::opened_port(packet), length);
     }
 
@@ -397,37 +421,46 @@ impl Rim {
     fn forward(&mut self, input: usize, burst: &mut Burst) {
         burst.receive(self.wire.inputs()[input].as_fd());
         let now_ns = self.now_ns();
-        let mut at_once: Vec<(usize, &[u8])> = Vec::with_capacity(BURST_MAX);
+        let mut at_once: Vec<((usize, usize), &[u8])> = Vec::with_capacity(BURST_MAX);
         for packet in burst.packets() {
             let Some(packet) = packet else {
                 self.overflowed(1);
                 continue;
             };
-            let Some((from, to)) = self.wire.way(input, packet) else { continue };
-            if !self.offload.as_ref().is_some_and(|it| it.is_tapped(packet)) {
-                self.observe_traffic((from, to), now_ns, packet);
-            }
-            self.trace(Passage::Entry, (from, to), packet);
-            if !self.interceptor.is_idle() && self.intercepts((from, to), now_ns, packet) {
-                continue;
-            }
-            if self.fabric.offer(from, to, now_ns, packet) == Offered::AtOnce {
-                self.trace(Passage::Exit, (from, to), packet);
-                at_once.push((to, packet));
+            for link in self.wire.way(input, packet).into_iter().flatten() {
+                if self.passes_at_once(link, now_ns, packet) {
+                    at_once.push((link, packet));
+                }
             }
         }
-        // One call for each port that something goes to. Packets to one port keep their order.
-        while let Some((to, _)) = at_once.first().copied() {
+        // One call for each link that something goes over. Its packets keep their order.
+        while let Some((link, _)) = at_once.first().copied() {
             let (mut packets, mut count) = ([&[][..]; BURST_MAX], 0);
             at_once.retain(|(other, packet)| {
-                if *other == to {
+                if *other == link {
                     packets[count] = packet;
                     count += 1;
                 }
-                *other != to
+                *other != link
             });
-            self.overflowed(sys::send_packets(self.wire.output(to), &packets[..count]));
+            self.overflowed(self.wire.send(link, &packets[..count]));
         }
+    }
+
+    /// Lets a packet enter a link. Unless it passes at once, it is dropped or kept for later.
+    fn passes_at_once(&mut self, link: (usize, usize), now_ns: u64, packet: &[u8]) -> bool {
+        if !self.offload.as_ref().is_some_and(|it| it.is_tapped(packet)) {
+            self.observe_traffic(link, now_ns, packet);
+        }
+        self.trace(Passage::Entry, link, packet);
+        if !self.interceptor.is_idle() && self.intercepts(link, now_ns, packet) {
+            return false;
+        }
+        let passes = self.fabric.offer(link.0, link.1, now_ns, packet) == Offered::AtOnce;
+        if passes {
+            self.trace(Passage::Exit, link, packet);
+        }
+        passes
     }
 
     fn trace(&mut self, passage: Passage, link: (usize, usize), packet: &[u8]) {
@@ -469,7 +502,7 @@ impl Rim {
     fn inject(&mut self, (from, to): (usize, usize), packet: &[u8]) {
         if self.fabric.offer(from, to, self.now_ns(), packet) == Offered::AtOnce {
             self.trace(Passage::Exit, (from, to), packet);
-            self.send(to, packet);
+            self.overflowed(self.wire.send((from, to), &[packet]));
         }
     }
 
@@ -483,13 +516,7 @@ impl Rim {
         let now_ns = self.now_ns();
         while let Some((to, packet, from)) = self.fabric.take_due(now_ns) {
             self.trace(Passage::Exit, (from, to), &packet);
-            self.send(to, &packet);
-        }
-    }
-
-    fn send(&self, to: usize, packet: &[u8]) {
-        if send(self.wire.output(to).as_raw_fd(), packet, MsgFlags::MSG_DONTWAIT).is_err() {
-            self.overflowed(1);
+            self.overflowed(self.wire.send((from, to), &[&packet]));
         }
     }
 

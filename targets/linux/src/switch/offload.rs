@@ -11,9 +11,10 @@
 //! still gets SYN and RST, which are events and prove that a link is in use. It also gets UDP,
 //! because a link that changes its path can reorder packets, and only TCP hides that.
 
-use super::packet::{self, TCP, UDP, VNET_HEADER_BYTES};
+use super::packet::{self, Ethernet, VNET_HEADER_BYTES};
 use super::tcp::{RST, SYN};
 use crate::filter::{self, Change, Table};
+use crate::ip_packet::{TCP, UDP};
 use crate::namespace::{PROBE_PORT, mac, port_index, port_name};
 use crate::netlink::{Batch, NetlinkError};
 use crate::sys;
@@ -23,9 +24,6 @@ use socket2::{SockFilter, SockRef};
 use std::io;
 use std::os::fd::{AsFd, BorrowedFd, OwnedFd};
 use targets_core::links::LinkMatrix;
-
-/// The links of more ports do not fit into one netlink attribute.
-const PORTS_MAX: usize = 40;
 
 /// A transfer consists of larger frames. Heartbeats and acknowledgements must not wake the switch.
 const SMALL_FRAME_BYTES_MAX: usize = 320;
@@ -38,8 +36,6 @@ const TCP_FLAGS_OFFSET: u32 = 13;
 
 #[derive(Debug, thiserror::Error)]
 pub(super) enum OffloadError {
-    #[error("the cluster has too many nodes")]
-    TooManyPorts,
     #[error(transparent)]
     Filter(#[from] NetlinkError),
     #[error(transparent)]
@@ -63,9 +59,6 @@ impl Offload {
         ports: usize,
         watches_transfers: bool,
     ) -> Result<Self, OffloadError> {
-        if ports > PORTS_MAX {
-            return Err(OffloadError::TooManyPorts);
-        }
         setns(hub, CloneFlags::CLONE_NEWNET).map_err(io::Error::from)?;
         let table = Table::new(libc::NFPROTO_NETDEV as u8)?;
         let mut change = table.change();
@@ -107,7 +100,7 @@ impl Offload {
             (key, Some(port_index(to)))
         });
         let mut change = self.table.change();
-        change.replace_entries(MAP, entries.collect());
+        change.replace_entries(MAP, &Vec::from_iter(entries));
         change.commit()?;
         self.links = links;
         Ok(())
@@ -117,9 +110,11 @@ impl Offload {
         self.tap.as_ref().map(AsFd::as_fd)
     }
 
-    /// Whether the tap receives such a packet too, if it is between two nodes.
+    /// Whether the tap reports such a packet too, if it is between two nodes.
     pub(super) fn is_tapped(&self, packet: &[u8]) -> bool {
-        self.tap.is_some() && packet.len() > VNET_HEADER_BYTES + SMALL_FRAME_BYTES_MAX
+        self.tap.is_some()
+            && packet.len() > VNET_HEADER_BYTES + SMALL_FRAME_BYTES_MAX
+            && Ethernet::of(packet).is_some_and(|it| !it.is_multicast())
     }
 }
 
@@ -131,8 +126,6 @@ fn clear_links(matrix: &LinkMatrix) -> Vec<(usize, usize)> {
 
 fn forward_if(change: &mut Change<'_>, protocol: u8, condition: impl FnOnce(&mut Batch)) {
     change.rule(CHAIN, |b| {
-        filter::meta(b, libc::NFT_META_PROTOCOL);
-        filter::compare(b, NFT_CMP_EQ, &packet::IPV4);
         filter::meta(b, libc::NFT_META_L4PROTO);
         filter::compare(b, NFT_CMP_EQ, &[protocol]);
         condition(b);

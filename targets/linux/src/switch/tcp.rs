@@ -1,17 +1,16 @@
 //! Reads the TCP header of a packet, and makes packets that end its connection (RFC 9293).
 
-use super::packet::{ETHERNET_BYTES, TCP, VNET_HEADER_BYTES, addresses, payload_start};
-use std::net::SocketAddrV4;
+use super::packet::{self, IP_START, VNET_HEADER_BYTES};
+use crate::ip_packet::{TCP, octets};
 use targets_core::connections::TcpSegment;
 
-const IP_START: usize = VNET_HEADER_BYTES + ETHERNET_BYTES;
 /// Of IPv4 and of TCP, without options.
 const HEADER_BYTES: usize = 20;
 const FIN: u8 = 0x01;
 pub(super) const SYN: u8 = 0x02;
 pub(super) const RST: u8 = 0x04;
 const PSH: u8 = 0x08;
-const ACK: u8 = 0x10;
+pub(super) const ACK: u8 = 0x10;
 
 pub(super) struct TcpPacket<'a> {
     pub(super) segment: TcpSegment<'a>,
@@ -21,21 +20,19 @@ pub(super) struct TcpPacket<'a> {
 
 impl<'a> TcpPacket<'a> {
     pub(super) fn parse(packet: &'a [u8]) -> Option<Self> {
-        let (from, to) = addresses(packet).filter(|_| packet[IP_START + 9] == TCP)?;
-        let start = IP_START + usize::from(packet[IP_START] & 0x0f) * 4;
-        let header = packet.get(start..start + HEADER_BYTES)?;
-        let (port, flags) =
-            (|at: usize| u16::from_be_bytes([header[at], header[at + 1]]), header[13]);
+        let ip = packet::ip(packet).filter(|it| it.protocol == TCP)?;
+        let (flow, header) = (ip.flow()?, ip.transport.get(..HEADER_BYTES)?);
+        let flags = header[13];
         let segment = TcpSegment {
-            from: SocketAddrV4::new(from, port(0)),
-            to: SocketAddrV4::new(to, port(2)),
+            from: flow.from,
+            to: flow.to,
             opens: flags & (SYN | ACK) == SYN,
             finishes: flags & FIN != 0,
             resets: flags & RST != 0,
             sequence: Some(u32::from_be_bytes([4, 5, 6, 7].map(|at| header[at]))),
             acknowledgment: (flags & ACK != 0)
                 .then(|| u32::from_be_bytes([8, 9, 10, 11].map(|at| header[at]))),
-            payload: packet.get(payload_start(packet)?..)?,
+            payload: ip.payload()?,
         };
         Some(Self { segment, ethernet: &packet[VNET_HEADER_BYTES..IP_START], header })
     }
@@ -61,22 +58,38 @@ impl<'a> TcpPacket<'a> {
             false => [number(4), number(8)],
         };
 
-        let hosts = [from.ip().octets(), to.ip().octets()].concat();
+        let hosts = [octets(from.ip()), octets(to.ip())].concat();
         let tcp_bytes = (HEADER_BYTES + data.len()) as u16;
-        let [high, low] = (HEADER_BYTES as u16 + tcp_bytes).to_be_bytes();
-        // Version 4, no fragments, 64 hops.
-        let mut ip = [&[0x45, 0, high, low, 0, 0, 0x40, 0, 64, TCP, 0, 0], &hosts[..]].concat();
-        let sum = checksum(&ip);
-        ip[10..12].copy_from_slice(&sum);
+        let ip = if from.is_ipv4() {
+            ipv4_header(&hosts, tcp_bytes)
+        } else {
+            ipv6_header(&hosts, tcp_bytes)
+        };
 
         let ports = [from.port().to_be_bytes(), to.port().to_be_bytes()].concat();
         let numbers = numbers.map(u32::to_be_bytes).concat();
         let mut tcp = [&ports[..], &numbers, &[0x50, flags, 0xff, 0xff], &[0; 4], data].concat();
-        // The last byte pads an odd length, and is ignored otherwise.
+        // The pseudo-headers of both versions have the same sum. The last byte pads an odd length,
+        // and is ignored otherwise.
         let sum = checksum(&[&hosts[..], &[0, TCP], &tcp_bytes.to_be_bytes(), &tcp, &[0]].concat());
         tcp[16..18].copy_from_slice(&sum);
         [vec![0; VNET_HEADER_BYTES], ethernet, ip, tcp].concat()
     }
+}
+
+/// `hosts` are the source and the destination.
+fn ipv4_header(hosts: &[u8], tcp_bytes: u16) -> Vec<u8> {
+    let [high, low] = (HEADER_BYTES as u16 + tcp_bytes).to_be_bytes();
+    // No fragments, 64 hops.
+    let mut header = [&[0x45, 0, high, low, 0, 0, 0x40, 0, 64, TCP, 0, 0], hosts].concat();
+    let sum = checksum(&header);
+    header[10..12].copy_from_slice(&sum);
+    header
+}
+
+fn ipv6_header(hosts: &[u8], tcp_bytes: u16) -> Vec<u8> {
+    let [high, low] = tcp_bytes.to_be_bytes();
+    [&[0x60, 0, 0, 0, high, low, TCP, 64], hosts].concat()
 }
 
 /// RFC 1071.
@@ -96,15 +109,19 @@ mod tests {
     proptest! {
         #[test]
         fn any_packet_is_refused_or_has_a_valid_reset(
-            mut packet in prop::collection::vec(any::<u8>(), 34..160),
+            mut packet in prop::collection::vec(any::<u8>(), 34..160), is_ipv4: bool,
         ) {
             packet[IP_START - 2..IP_START].copy_from_slice(&[8, 0]);
-            packet[IP_START + 9] = TCP;
+            let header = match is_ipv4 {
+                true => [0x45, 0, 0, 0, 0, 0, 0, 0, 0, TCP],
+                false => [0x60, 0, 0, 0, 0, 0, TCP, 0, 0, 0],
+            };
+            packet[IP_START..][..header.len()].copy_from_slice(&header);
             if let Some(parsed) = TcpPacket::parse(&packet) {
                 let reset = parsed.reset(true);
                 let back = TcpPacket::parse(&reset).unwrap().segment;
                 prop_assert!(back.resets && back.to == parsed.segment.from);
-                prop_assert_eq!(checksum(&reset[IP_START..][..HEADER_BYTES]), [0, 0]);
+                prop_assert!(!is_ipv4 || checksum(&reset[IP_START..][..HEADER_BYTES]) == [0, 0]);
             }
         }
     }

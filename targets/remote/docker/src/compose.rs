@@ -18,7 +18,6 @@ use super::engine::{Engine, EngineError};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
-use std::net::Ipv4Addr;
 use std::path::{Component, Path, PathBuf};
 use std::sync::OnceLock;
 
@@ -78,8 +77,7 @@ pub struct Services {
     pub network: String,
     /// The interface of its bridge.
     pub bridge: String,
-    /// Its first and its last address.
-    pub subnet: (Ipv4Addr, Ipv4Addr),
+
     /// The port that shows whether a node serves, if it is not that of the bundled systems; 0 if
     /// it is enough that its container runs.
     #[serde(default)]
@@ -149,7 +147,7 @@ pub enum ComposeError {
         state: String,
     },
     /// No network joins them.
-    #[error("{names} do not share an IPv4 bridge network; attach them to one")]
+    #[error("{names} do not share a bridge network; attach them to one")]
     Apart {
         /// Who.
         names: String,
@@ -181,9 +179,9 @@ pub fn find(engine: &Engine, file: &Path, names: &[String]) -> Result<Services, 
     let networks = chosen.iter().map(|one| networks(one.container));
     let shared = networks.reduce(|a, b| &a & &b).unwrap_or_default();
     for network in shared {
-        if let Some((bridge, subnet)) = bridge(&engine.network(&network)?) {
+        if let Some(bridge) = bridge(&engine.network(&network)?) {
             let (port, clients) = (None, String::new());
-            return Ok(Services { project, nodes, network, bridge, subnet, port, clients });
+            return Ok(Services { project, nodes, network, bridge, port, clients });
         }
     }
     Err(ComposeError::Apart { names: names.join(", ") })
@@ -367,25 +365,13 @@ fn networks(container: &Value) -> BTreeSet<String> {
     ids.map(str::to_owned).collect()
 }
 
-/// The bridge's interface, and the first and the last address; nothing if it is no bridge.
-fn bridge(network: &Value) -> Option<(String, (Ipv4Addr, Ipv4Addr))> {
+/// The interface of a network's bridge; nothing if it has none.
+fn bridge(network: &Value) -> Option<String> {
     if network["Driver"].as_str()? != "bridge" {
         return None;
     }
     let given = network["Options"]["com.docker.network.bridge.name"].as_str().map(str::to_owned);
-    let interface = given.or_else(|| Some(format!("br-{}", network["Id"].as_str()?.get(..12)?)))?;
-    let subnets = network["IPAM"]["Config"].as_array()?;
-    let subnet = subnets.iter().find_map(|one| subnet(one["Subnet"].as_str()?))?;
-    Some((interface, subnet))
-}
-
-/// The first and the last address of `172.18.0.0/16`.
-fn subnet(text: &str) -> Option<(Ipv4Addr, Ipv4Addr)> {
-    let (address, bits) = text.split_once('/')?;
-    let (address, bits): (Ipv4Addr, u32) = (address.parse().ok()?, bits.parse().ok()?);
-    let hosts = u32::MAX.checked_shr(bits).unwrap_or(0);
-    let first = address.to_bits() & !hosts;
-    Some((first.into(), (first | hosts).into()))
+    given.or_else(|| Some(format!("br-{}", network["Id"].as_str()?.get(..12)?)))
 }
 
 /// Lets a container run that a run has killed or paused. One that is gone is none of its business.
@@ -403,9 +389,9 @@ pub fn set_right(engine: &Engine, container: &str) -> Result<(), EngineError> {
 
 #[cfg(test)]
 mod tests {
-    use super::{FILES, FOLDER, bridge, is_of, real_path, subnet};
+    use super::{FILES, FOLDER, bridge, is_of, real_path};
     use serde_json::json;
-    use std::net::Ipv4Addr;
+
     use std::path::Path;
 
     #[test]
@@ -435,21 +421,10 @@ mod tests {
     }
 
     #[test]
-    fn a_bridge_has_an_interface_and_a_subnet() {
-        let network = json!({
-            "Id": "8805377a6af86fdb83d8", "Driver": "bridge", "Options": {},
-            "IPAM": { "Config": [{ "Subnet": "fd00::/64" }, { "Subnet": "172.18.0.0/16" }] },
-        });
-        let range = (Ipv4Addr::new(172, 18, 0, 0), Ipv4Addr::new(172, 18, 255, 255));
-        assert_eq!(bridge(&network), Some(("br-8805377a6af8".to_owned(), range)));
-        let mut overlay = network;
-        overlay["Driver"] = "overlay".into();
-        assert_eq!(bridge(&overlay), None);
-        assert_eq!(
-            subnet("10.0.0.4/32"),
-            Some((Ipv4Addr::new(10, 0, 0, 4), Ipv4Addr::new(10, 0, 0, 4)))
-        );
-        assert_eq!(subnet("10.0.0.0"), None);
+    fn only_a_bridge_has_an_interface() {
+        let network = |driver: &str| json!({ "Id": "0123456789abcdef", "Driver": driver });
+        assert_eq!(bridge(&network("bridge")).as_deref(), Some("br-0123456789ab"));
+        assert_eq!(bridge(&network("macvlan")), None);
     }
 
     #[test]

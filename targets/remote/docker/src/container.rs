@@ -16,7 +16,7 @@ use crate::recipe::{FOLDER_INSIDE, Recipe};
 use crate::shell::ContainerShell;
 use crate::{compose, gate};
 use checkers_core::crashes::KILLED_AGAIN;
-use serde_json::{Value, json};
+use serde_json::Value;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::mpsc::{Receiver, RecvTimeoutError, TryRecvError, channel};
@@ -33,12 +33,6 @@ use targets_linux::cluster::process::{NO_DISKS, Place, empty};
 use targets_linux::cluster::shell::NodeShell;
 use targets_linux::disk::NodeDisk;
 
-/// What a node works on an input, roughly: raft at 3000 operations a second.
-const INPUT_US: i64 = 50;
-/// The least that the kernel grants at a time, its usual period, and the longest.
-const QUOTA_US: i64 = 1000;
-const PERIOD_US: i64 = 100_000;
-const PERIOD_US_MAX: i64 = 1_000_000;
 /// How long the engine may take to report a death that was ordered.
 const DEATH_WAIT: Duration = Duration::from_secs(20);
 
@@ -431,17 +425,6 @@ impl Place for Container {
         Ok(ProcessSeen::Started { pid: self.pid })
     }
 
-    fn set_pace(&mut self, step_us: u32) -> Result<(), EnvironmentError> {
-        // So long may it run, in each period that makes its inputs take as long as asked.
-        let (quota_us, period_us) = match step_us {
-            0 => (-1, PERIOD_US),
-            step_us => (QUOTA_US, (QUOTA_US / INPUT_US * i64::from(step_us)).min(PERIOD_US_MAX)),
-        };
-        let limits = json!({ "CpuQuota": quota_us, "CpuPeriod": period_us });
-        let set = self.engine.limit(&self.container, &limits);
-        set.map_err(|error| self.failed("slow down", &error))
-    }
-
     fn set_clock(&mut self, which: Which, clock: &Clock) -> Result<(), EnvironmentError> {
         if let Origin::Service = self.origin {
             let reason = PROJECT_OUTLIVES_RUN.to_owned();
@@ -460,8 +443,6 @@ impl Place for Container {
             Origin::Own(_) => {
                 self.recreate("follow the clocks of", |it| it.has_clock_faults = true).is_ok()
             }
-            // A service has a gate only if its disks need the filter anyway. That sets
-            // `no_new_privs`, which would break services that run setuid programs.
             Origin::TemporaryService(_) => ContainerView::of(&self.engine, &self.container)
                 .and_then(|container| gate::announce_clock_faults(&container))
                 .is_ok(),
@@ -524,7 +505,7 @@ impl Place for Container {
     }
 
     fn local_process(&self) -> Option<i32> {
-        Some(self.pid).filter(|pid| *pid > 0)
+        Some(self.pid).filter(|pid| *pid > 0 && self.exit.is_some())
     }
 
     fn let_go(&mut self) {

@@ -1,7 +1,7 @@
 //! Clusters of containers: those that the run creates, and the services of a Compose project.
 
 use super::Prepared;
-use super::bridge::{Bridge, Joined};
+use super::bridge::{Bridge, Joined, uncontrollable_path};
 use super::compose::{self, Services};
 use super::container::{Container, PROJECT_OUTLIVES_RUN};
 use super::copies::{EARLIER_DATA_LABEL, SHARED_STORAGE_LABEL};
@@ -12,13 +12,13 @@ use std::net::{Ipv4Addr, SocketAddr};
 use std::os::fd::OwnedFd;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
-use targets_core::environment::{Capabilities, EnvironmentError, LinkCounters, LinkSeen};
+use targets_core::environment::{Capabilities, Crossing, EnvironmentError, LinkCounters, LinkSeen};
 use targets_core::links::{Endpoint, LinkMatrix, NodeId};
 use targets_core::node_settings::NodeSettings;
 use targets_core::threads::at_once;
 use targets_linux::cluster::names::NameFile;
-use targets_linux::cluster::network::{Cabled, Network, SwitchedNetwork};
-use targets_linux::cluster::process::{NO_PACE, Place};
+use targets_linux::cluster::network::{Cabled, Network, NodeStacks, SwitchedNetwork};
+use targets_linux::cluster::process::Place;
 use targets_linux::cluster::{
     ClusterError, ClusterSpec, Deployment, NODE_PORT, NodeLocation, Parts, RealCluster,
 };
@@ -136,7 +136,16 @@ impl Deployment for &'static Services {
             Err(error) => (clock::missing(), Some(error.to_string())),
         };
         let (clock, disk) = (clock.map_or(Ok(()), Err), disk.map_or(Ok(()), Err));
-        Capabilities { clock, disk, pace: Err(NO_PACE.to_owned()), ..Capabilities::ALL }
+        let uncontrollable =
+            uncontrollable_path(self).unwrap_or_else(|error| Some(error.to_string()));
+        let pace = if self.is_temporary() { Ok(()) } else { Err(PROJECT_OUTLIVES_RUN.to_owned()) };
+        Capabilities {
+            links: uncontrollable.map_or(Ok(()), Err),
+            clock,
+            disk,
+            pace,
+            ..Capabilities::ALL
+        }
     }
 
     fn runs_commands(&self) -> bool {
@@ -162,7 +171,8 @@ impl Deployment for &'static Services {
         let mut prober = Prober::new((0..=nodes).map(|_| None).collect(), nodes);
         prober.set(usize::from(nodes), Some(probe));
         let (clients, matrix) = (Arc::new(clients), LinkMatrix::clear(nodes));
-        let switched = SwitchedNetwork { switch, prober, clients, matrix };
+        let switched =
+            SwitchedNetwork { switch, prober, clients, matrix, stacks: NodeStacks::OfEachStart };
         let volumes = volumes(self).map_err(ClusterError::environment)?;
         let resolver = NameFile::docker_resolver(&spec.run_dir);
         let resolver = resolver
@@ -179,11 +189,7 @@ impl Deployment for &'static Services {
             desk,
             // Known when the nodes are started.
             addresses: vec![(Ipv4Addr::UNSPECIFIED, NODE_PORT).into(); usize::from(nodes)],
-            network: Box::new(BridgedNetwork {
-                switched,
-                bridge,
-                others: super::bridge::OtherNetworks::default(),
-            }),
+            network: Box::new(BridgedNetwork { switched, bridge }),
             namespaces: Vec::new(),
             children: None,
             capabilities: self.capabilities(),
@@ -228,12 +234,11 @@ fn volumes(services: &Services) -> Result<Option<Vec<Vec<Volume>>>, EngineError>
     ))
 }
 
-/// The switch takes links from the bridge, and has to learn every change of an address.
+/// The switch takes links from the bridges, and has to learn where a node is after each start.
 #[derive(Debug)]
 struct BridgedNetwork {
     switched: SwitchedNetwork,
     bridge: Bridge,
-    others: super::bridge::OtherNetworks,
 }
 
 impl Network for BridgedNetwork {
@@ -242,11 +247,7 @@ impl Network for BridgedNetwork {
     }
 
     fn set(&mut self, matrix: &LinkMatrix) -> Result<(), EnvironmentError> {
-        self.switched.set(matrix)?;
-        self.others.set_links(matrix).map_err(|error| EnvironmentError::Failed {
-            what: "cutting links in other networks".into(),
-            reason: error.to_string(),
-        })
+        self.switched.set(matrix)
     }
 
     fn probe(&mut self, count: u32, wait: Duration) -> Result<Vec<LinkSeen>, EnvironmentError> {
@@ -258,7 +259,11 @@ impl Network for BridgedNetwork {
     }
 
     fn link_traffic(&self, from: Endpoint, to: Endpoint) -> Option<u64> {
-        Some(self.switched.link_traffic(from, to)? + u64::from(self.others.cuts_traffic(from, to)))
+        self.switched.link_traffic(from, to)
+    }
+
+    fn take_crossings(&mut self) -> Vec<Crossing> {
+        self.switched.take_crossings()
     }
 
     fn clients_namespace(&self) -> Option<Arc<OwnedFd>> {
@@ -278,8 +283,6 @@ impl Network for BridgedNetwork {
         let address = SocketAddr::new(socket.address.ip(), port);
         self.switched.prober.set(usize::from(node.0), Some(socket));
         self.switched.switch.learn(self.bridge.directory()).map_err(|error| error.to_string())?;
-        let others = self.bridge.other_addresses(node).map_err(|error| error.to_string())?;
-        self.others.set_member(node, Some(others)).map_err(|error| error.to_string())?;
         Ok(Some(address))
     }
 
@@ -287,7 +290,7 @@ impl Network for BridgedNetwork {
         self.bridge.lose(node);
         self.switched.prober.set(usize::from(node.0), None);
         // A switch that does not obey says so when links are set.
-        let _ = self.others.set_member(node, None);
+
         let _ = self.switched.switch.learn(self.bridge.directory());
     }
 

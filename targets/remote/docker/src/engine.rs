@@ -231,12 +231,6 @@ impl Engine {
         self.call(&what, "POST", &format!("/containers/{id}/{action}"), &Value::Null).map(drop)
     }
 
-    /// Sets what a container may use of the machine.
-    pub(crate) fn limit(&self, id: &str, limits: &Value) -> Result<(), EngineError> {
-        let path = format!("/containers/{id}/update");
-        self.bounded().call("limit a container", "POST", &path, limits).map(drop)
-    }
-
     /// Begins to wait for the next end of a container that may not even run yet.
     pub(crate) fn wait_for_next_exit(&self, id: &str) -> Result<Exit, EngineError> {
         let path = format!("/containers/{id}/wait?condition=next-exit");

@@ -184,6 +184,10 @@ impl Controller {
             let mut spec = sandbox(image, &errand.tag, "none");
             // A node has the host name of the container whose network it shares.
             spec["Hostname"] = node.to_string().into();
+            // Some engines disable IPv6 in a container that has no network with it.
+            if Path::new("/proc/sys/net/ipv6").exists() {
+                spec["HostConfig"]["Sysctls"] = json!({ "net.ipv6.conf.all.disable_ipv6": "0" });
+            }
             let id = self.engine.create(&name, &spec)?;
             self.engine.act(&id, "start")?;
             let known = self.engine.inspect(&id)?;

@@ -76,7 +76,7 @@ impl Follower {
         };
         let pod = node.watch.get(name).ok_or_else(|| unfit("is gone"))?;
         let instance = pod.instance(container).ok_or_else(|| unfit("is not running"))?;
-        pod.address().ok_or_else(|| unfit("has no IPv4 address"))?;
+        pod.address().ok_or_else(|| unfit("has no address"))?;
         let mut follower = Self {
             shared: Arc::clone(shared),
             node: Arc::clone(node),
@@ -90,7 +90,7 @@ impl Follower {
             ended: String::new(),
             sidecar_restarts: BTreeMap::new(),
         };
-        shared.set_address(node.id, pod.address());
+        shared.set_addresses(node.id, &pod.addresses());
         node.state().instance = Some(instance.clone());
         follower.attach(&pod, &instance)?;
         let accepts = || follower.accepts(&*node.watch.get(name)?).then_some(());
@@ -275,7 +275,7 @@ impl Follower {
             self.gap = pod.map(|_| Gap { created: Instant::now(), until_known: None });
         }
         let address = pod.and_then(Pod::address);
-        self.shared.set_address(id, address);
+        self.shared.set_addresses(id, &pod.map_or_default(Pod::addresses));
         if let Some(gap) = self.gap.as_mut().filter(|_| address.is_some()) {
             gap.until_known.get_or_insert(gap.created.elapsed());
         }
@@ -331,7 +331,7 @@ impl Follower {
         &self,
         pod: &Pod,
         container: &str,
-        address: std::net::Ipv4Addr,
+        address: std::net::IpAddr,
     ) -> Result<Route, KubernetesError> {
         let mode = format!("tunnel={address}");
         let (wire, process) =

@@ -4,7 +4,7 @@ use super::kubectl::{Kubectl, KubernetesError, Process};
 use serde_json::Value;
 use std::collections::BTreeMap;
 use std::io::BufReader;
-use std::net::Ipv4Addr;
+use std::net::IpAddr;
 use std::path::Path;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 use std::time::Duration;
@@ -56,14 +56,17 @@ impl Pod {
         ["Succeeded", "Failed"].contains(&text(&self.0["status"]["phase"]))
     }
 
-    /// Nothing once it has ended, because the address may then be another pod's.
-    pub(super) fn address(&self) -> Option<Ipv4Addr> {
-        let addresses = items(&self.0["status"]["podIPs"]).iter().filter(|_| !self.has_ended());
-        addresses.into_iter().find_map(|address| text(&address["ip"]).parse().ok())
+    /// Those of IPv4 come first. It has none once it has ended, because they may be another pod's.
+    pub(super) fn addresses(&self) -> Vec<IpAddr> {
+        let listed = items(&self.0["status"]["podIPs"]).iter().filter(|_| !self.has_ended());
+        let mut addresses =
+            Vec::from_iter(listed.filter_map(|it| text(&it["ip"]).parse::<IpAddr>().ok()));
+        addresses.sort_by_key(IpAddr::is_ipv6);
+        addresses
     }
 
-    pub(super) fn has_ipv6_address(&self) -> bool {
-        items(&self.0["status"]["podIPs"]).iter().any(|address| text(&address["ip"]).contains(':'))
+    pub(super) fn address(&self) -> Option<IpAddr> {
+        self.addresses().first().copied()
     }
 
     /// Whether Services and disruption budgets count it as available.

@@ -7,7 +7,7 @@ use super::kubectl::{Kubectl, KubernetesError, Process};
 use super::tunnel::Tunnel;
 use nix::poll::{PollFd, PollFlags, poll};
 use std::io::{self, BufRead, BufReader};
-use std::net::{Ipv4Addr, Shutdown, SocketAddr, TcpListener, TcpStream};
+use std::net::{IpAddr, Ipv4Addr, Shutdown, SocketAddr, TcpListener, TcpStream};
 use std::os::fd::AsFd;
 use std::sync::atomic::{AtomicBool, AtomicU8, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
@@ -21,7 +21,7 @@ const CONNECTS_WITHIN: Duration = Duration::from_secs(1);
 #[derive(Debug)]
 pub(super) enum Route {
     /// From inside the cluster.
-    Direct(Ipv4Addr),
+    Direct(IpAddr),
     /// Through the agent.
     Tunnel { tunnel: Arc<Tunnel>, _process: Process },
     /// Without an agent.
@@ -202,7 +202,7 @@ mod tests {
     fn clients_are_refused_while_the_pod_is_down_and_reach_it_when_it_is_back() {
         let server = TcpListener::bind("127.0.0.1:0").unwrap();
         let pod = server.local_addr().unwrap();
-        let route = Arc::new(Route::Direct(Ipv4Addr::LOCALHOST));
+        let route = Arc::new(Route::Direct(Ipv4Addr::LOCALHOST.into()));
         let relay = Relay::start(&[pod.port()], Arc::new(move |port| Some((route.clone(), port))));
         let (relay, patience) = (relay.unwrap(), Duration::from_secs(60));
         let connect = || TcpStream::connect((relay.address, pod.port()));

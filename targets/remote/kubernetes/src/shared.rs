@@ -8,7 +8,7 @@ use super::pod::{Instance, Pod, PodWatch};
 use super::relay::{Relay, Route};
 use super::selector::SelectedPod;
 use std::collections::VecDeque;
-use std::net::Ipv4Addr;
+use std::net::{IpAddr, Ipv4Addr};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::Duration;
@@ -79,8 +79,10 @@ pub(super) struct Shared {
     pub(super) nodes: Vec<Arc<PodNode>>,
     pub(super) agents: Option<AgentSetup>,
     pub(super) lacks_commands: Option<String>,
-    /// By node: its pod's address or the unspecified one, then those of Services of it alone.
-    pub(super) addresses: Mutex<Vec<Vec<Ipv4Addr>>>,
+    /// By node, the addresses of its pod.
+    pub(super) addresses: Mutex<Vec<Vec<IpAddr>>>,
+    /// By node, those of the Services that lead to it alone.
+    pub(super) service_addresses: Vec<Vec<IpAddr>>,
     /// Agents whose follower has ended.
     pub(super) retired: Mutex<Vec<Attached>>,
     pub(super) grants: Grants,
@@ -157,10 +159,10 @@ impl Shared {
         self.nodes.iter().filter(|node| !self.is_ready(node)).count() + self.other_replicas_down()
     }
 
-    pub(super) fn set_address(&self, node: NodeId, address: Option<Ipv4Addr>) {
-        let address = address.unwrap_or(Ipv4Addr::UNSPECIFIED);
-        let before = std::mem::replace(&mut lock(&self.addresses)[usize::from(node.0)][0], address);
-        if before != address {
+    pub(super) fn set_addresses(&self, node: NodeId, addresses: &[IpAddr]) {
+        let before =
+            std::mem::replace(&mut lock(&self.addresses)[usize::from(node.0)], addresses.to_vec());
+        if before != addresses {
             // An agent that fails here is lost, which its follower reports.
             let _ = self.apply(None);
         }
@@ -215,7 +217,13 @@ impl Shared {
     fn apply(&self, matrix: Option<&LinkMatrix>) -> Result<(), String> {
         let (network, last) = &mut *lock(&self.links);
         matrix.into_iter().for_each(|matrix| last.clone_from(matrix));
-        network.set_addresses(lock(&self.addresses).clone());
+        let mut addresses = lock(&self.addresses).clone();
+        for (of_node, of_services) in addresses.iter_mut().zip(&self.service_addresses) {
+            // Probes go to the first address, which must not be that of a Service.
+            of_node.extend(of_node.is_empty().then_some(IpAddr::from(Ipv4Addr::UNSPECIFIED)));
+            of_node.extend(of_services);
+        }
+        network.set_addresses(addresses);
         network.set(last)
     }
 }

@@ -15,7 +15,7 @@ use super::selector::SelectedPod;
 use super::shared::{PodNetwork, PodNode, Shared, State, lock};
 use serde_json::Value;
 use std::collections::BTreeMap;
-use std::net::{Ipv4Addr, SocketAddr};
+use std::net::{IpAddr, SocketAddr};
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, OnceLock};
 use std::time::Duration;
@@ -125,9 +125,11 @@ impl Workload {
                 true => access.lacks(&[Right::Exec]),
                 false => Some(not_allowed("commands")),
             },
-            addresses: Mutex::new(
-                pods.iter().map(|pod| addresses_of(pod, &pods, &services)).collect(),
-            ),
+            addresses: Mutex::new(vec![Vec::new(); pods.len()]),
+            service_addresses: pods
+                .iter()
+                .map(|pod| service_addresses(pod, &pods, &services))
+                .collect(),
             retired: Mutex::default(),
             grants: spec.grants,
             seed: spec.seed,
@@ -294,8 +296,8 @@ fn warnings(spec: &WorkloadSpec, access: &Access) -> Vec<String> {
     warnings.into_iter().flatten().collect()
 }
 
-/// A placeholder for the pod's own address, and those of Services that lead to no other node.
-fn addresses_of(pod: &Pod, pods: &[Arc<Pod>], services: &[Value]) -> Vec<Ipv4Addr> {
+/// The addresses of the Services that lead to this pod and to no other node.
+fn service_addresses(pod: &Pod, pods: &[Arc<Pod>], services: &[Value]) -> Vec<IpAddr> {
     // A selector such as `role=primary` moves to another pod, so only one by name counts.
     let is_own = |service: &&Value| {
         let selector = &service["spec"]["selector"];
@@ -303,9 +305,10 @@ fn addresses_of(pod: &Pod, pods: &[Arc<Pod>], services: &[Value]) -> Vec<Ipv4Add
             && pods.iter().filter(|it| it.has_labels(selector)).count() == 1
             && selector.as_object().is_some_and(|it| it.values().any(|value| value == pod.name()))
     };
-    let own = services.iter().filter(is_own);
-    let own = own.filter_map(|service| text(&service["spec"]["clusterIP"]).parse().ok());
-    [Ipv4Addr::UNSPECIFIED].into_iter().chain(own).collect()
+    let specs = services.iter().filter(is_own).map(|service| &service["spec"]);
+    let addresses =
+        specs.flat_map(|spec| items(&spec["clusterIPs"]).iter().chain([&spec["clusterIP"]]));
+    addresses.filter_map(|it| text(it).parse().ok()).collect()
 }
 
 fn pod_node(
@@ -435,13 +438,6 @@ impl Deployment for Workload {
 
     fn deletion_warnings(&self) -> Vec<String> {
         self.shared.deletion.warnings(self.shared.nodes.iter().map(|node| &node.selected))
-    }
-
-    fn link_warnings(&self) -> Vec<String> {
-        let mut pods = self.shared.nodes.iter().filter_map(|node| self.shared.pod_of(node));
-        let warning = "the pods also have IPv6 addresses, and network faults affect only IPv4: \
-                       traffic over IPv6 passes through every cut";
-        Vec::from_iter(pods.any(|pod| pod.has_ipv6_address()).then(|| warning.to_owned()))
     }
 
     /// Longer than a follower waits, so that a pod that never returns is not taken for a crash.

@@ -10,7 +10,7 @@ use super::session::{LoginError, SessionTransport};
 use super::transport::{Transport, Tunnel};
 use super::{Host, HostSettings, POLICY_FLAG, ReachError, Ready, RestartedAgent, Wanted, greeting};
 use std::io;
-use std::net::{Ipv4Addr, SocketAddr, TcpListener};
+use std::net::{IpAddr, Ipv4Addr, SocketAddr, TcpListener};
 use std::os::unix::net::UnixStream;
 use std::sync::atomic::{AtomicU8, Ordering};
 
@@ -36,7 +36,7 @@ const SUCCEEDED: &str = "tribunal-succeeded";
 struct Login {
     wire: UnixStream,
     ready: Ready,
-    address: Option<Ipv4Addr>,
+    address: Option<IpAddr>,
     tunnel: Option<SocketAddr>,
     connection: String,
     boot_id: String,
@@ -123,7 +123,7 @@ fn start_agent(
     }
     // Whoever has to pass another host comes by the session, and so do the clients.
     let server = connection.split(' ').nth(2).and_then(|ip| ip.parse().ok());
-    let address: Option<Ipv4Addr> = wanted.address.or(server);
+    let address: Option<IpAddr> = wanted.address.or(server);
     let tunnel = match address.filter(|_| !is_direct) {
         None => None,
         Some(address) => {

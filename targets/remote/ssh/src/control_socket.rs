@@ -50,8 +50,8 @@ impl ControlSocket {
             }
             std::thread::sleep(Duration::from_millis(10));
         }
-        let Tunnel { listener, to: (address, port) } = tunnel;
-        let forwarding = format!("-L{}:{address}:{port}", listener.local_addr()?);
+        let Tunnel { listener, to } = tunnel;
+        let forwarding = format!("-L{}:{}", listener.local_addr()?, std::net::SocketAddr::from(to));
         drop(listener);
         let mut command = Command::new(program);
         command.args(["-F/dev/null", "-Oforward", &forwarding, "-S"]).arg(self.path());

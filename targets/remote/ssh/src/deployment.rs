@@ -6,7 +6,7 @@ use super::{Host, Hosts, NO_POWER, PowerSwitch};
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
-use targets_core::environment::{Capabilities, EnvironmentError, LinkCounters, LinkSeen};
+use targets_core::environment::{Capabilities, Crossing, EnvironmentError, LinkCounters, LinkSeen};
 use targets_core::links::{Endpoint, LinkMatrix, NodeId};
 use targets_linux::cluster::network::Network;
 use targets_linux::cluster::process::{NO_PACE, Place};
@@ -137,6 +137,10 @@ impl Network for nodes::Network {
 
     fn counters(&self, from: Endpoint, to: Endpoint) -> LinkCounters {
         self.counters(from, to)
+    }
+
+    fn take_crossings(&mut self) -> Vec<Crossing> {
+        Self::take_crossings(self)
     }
 
     fn service_packets(&self, from: Endpoint, to: Endpoint) -> Option<u64> {

@@ -50,7 +50,7 @@ pub use settings::{DEFAULT_POLICY, HostSettings, POLICY_FLAG};
 
 use serde::{Deserialize, Serialize};
 use std::io::{self, Read};
-use std::net::{Ipv4Addr, SocketAddr};
+use std::net::{IpAddr, SocketAddr};
 use std::os::unix::net::UnixStream;
 use std::sync::{Arc, OnceLock};
 use std::time::{Duration, SystemTime};
@@ -127,13 +127,13 @@ pub struct Wanted {
     /// Its name, as `ssh NAME` takes it.
     pub name: String,
     /// Where the other hosts reach it; nothing for the address at which its SSH server is reached.
-    pub address: Option<Ipv4Addr>,
+    pub address: Option<IpAddr>,
     /// The port of its node. The next one serves probes.
     pub port: u16,
     /// What may be done to it.
     pub grants: Grants,
     /// Addresses whose packets no fault may touch.
-    pub never: Vec<Ipv4Addr>,
+    pub never: Vec<IpAddr>,
 }
 
 /// A service that runs on the hosts already.
@@ -200,7 +200,7 @@ pub struct Host {
     /// What the user calls it.
     pub name: String,
     /// Where the other hosts reach it.
-    pub address: Ipv4Addr,
+    pub address: IpAddr,
     /// The port of its node.
     pub port: u16,
     /// Where clients reach its node; nothing if they go straight there.
@@ -208,7 +208,7 @@ pub struct Host {
     /// What may be done to it.
     pub grants: Grants,
     /// Addresses whose packets no fault may touch.
-    pub never: Vec<Ipv4Addr>,
+    pub never: Vec<IpAddr>,
     /// What its agent said first.
     pub ready: Ready,
     settings: HostSettings,
@@ -240,17 +240,8 @@ impl Host {
         ready: Ready,
     ) -> Result<Self, String> {
         let seen = ready.ends().map(|[_, server]| server.ip());
-        let address = match (wanted.address, seen) {
-            (Some(address), _) => address,
-            (None, Some(std::net::IpAddr::V4(address))) => address,
-            (None, Some(address)) => {
-                return Err(format!(
-                    "the login reached it at {address}, but nodes need IPv4: set `address` in an \
-                     inventory to its IPv4 address"
-                ));
-            }
-            (None, None) => return Err("its address is unknown; set it in an inventory".to_owned()),
-        };
+        let address =
+            wanted.address.or(seen).ok_or("its address is unknown; set it in an inventory")?;
         Ok(Self {
             name: wanted.name.clone(),
             address,
@@ -283,11 +274,10 @@ impl Host {
     }
 
     /// The address that its clients have there: the controller's, unless they come by a tunnel.
-    pub(crate) fn clients(&self) -> Option<Ipv4Addr> {
-        match (self.tunnel, self.ready.ends()) {
-            (None, Some([SocketAddr::V4(client), _])) => Some(*client.ip()),
-            _ => None,
-        }
+    pub(crate) fn clients(&self) -> Option<IpAddr> {
+        let [client, _] = self.ready.ends().filter(|_| self.tunnel.is_none())?;
+        // A login over the other IP version says nothing about the clients.
+        Some(client.ip()).filter(|it| it.is_ipv4() == self.address.is_ipv4())
     }
 
     /// The port of its SSH server.

@@ -119,7 +119,7 @@ fn connect(known: &Known, session: &mut Session) -> Result<OwnedFd, String> {
     far.args(["-o", "BatchMode=yes"]).args(before.into_iter().flat_map(|before| ["-J", before]));
     // Only as a URI may a destination have a port.
     let last = format!("ssh://{}", last.trim_start_matches("ssh://"));
-    far.args(["-W", &format!("{}:{}", known.host, known.port), "--", &last]).process_group(0);
+    far.args(["-W", &format!("[{}]:{}", known.host, known.port), "--", &last]).process_group(0);
     let (near, child) = over(far)
         .map_err(|error| format!("cannot reach {} through its jump host: {error}", known.host))?;
     // It ends with the connection; nobody waits for it, as it ends with this process, too.

@@ -2,7 +2,7 @@
 
 use super::progress::Upload;
 use std::io;
-use std::net::{Ipv4Addr, TcpListener};
+use std::net::{IpAddr, TcpListener};
 use std::os::unix::net::UnixStream;
 
 /// A way to run `sh` on a host.
@@ -17,5 +17,5 @@ pub(super) trait Transport {
 /// Where clients connect, and where they want to go.
 pub(super) struct Tunnel {
     pub(super) listener: TcpListener,
-    pub(super) to: (Ipv4Addr, u16),
+    pub(super) to: (IpAddr, u16),
 }

@@ -16,8 +16,8 @@ pub(super) struct Connections {
 
 fn as_tcp(Segment { from, to, content }: &Segment) -> TcpSegment<'_> {
     TcpSegment {
-        from: *from,
-        to: *to,
+        from: (*from).into(),
+        to: (*to).into(),
         opens: *content == Content::Open,
         finishes: *content == Content::Finish,
         resets: *content == Content::Reset,

@@ -131,6 +131,13 @@ impl Project {
         }
         // The engine has to be able to mount the store in any case.
         let file = file(Path::new(&spec.target))?;
-        Self::start(&file, &spec.store, &[], false, &SharedMounts::default()).map(Some)
+        Self::start(
+            &file,
+            &spec.store,
+            &[],
+            super::overlay::GatedFaults::default(),
+            &SharedMounts::default(),
+        )
+        .map(Some)
     }
 }

@@ -217,7 +217,7 @@ fn give_away(path: &Path, owner: (u32, u32)) {
 }
 
 fn outside(launch: &Launch<'_>) -> ExitCode {
-    let Launch { spec, run, system, needs_disks, .. } = launch;
+    let Launch { spec, run, system, needs_disks, needs_clocks, .. } = launch;
     // Removed after the controller, which is in its network.
     let mut project = None;
     let mut lost_output = None;
@@ -229,7 +229,8 @@ fn outside(launch: &Launch<'_>) -> ExitCode {
             // That of an Antithesis directory was started before its description could be read.
             if !spec.running_project && !compose::has_selected_project() {
                 let shared = shared::SharedMounts::of(*system);
-                project = Some(Project::start(file, &spec.store, names, *needs_disks, &shared)?);
+                let faults = overlay::GatedFaults { disks: *needs_disks, clocks: *needs_clocks };
+                project = Some(Project::start(file, &spec.store, names, faults, &shared)?);
             }
             let mut services =
                 compose::find(&engine, file, names).map_err(|error| match (&project, &error) {

@@ -1,6 +1,6 @@
 //! What a run adds to the configuration of a project that it starts: for every container a
 //! directory for its assertions and the copies of its bind mounts, and a gate for nodes whose disks
-//! can fail.
+//! or clocks can fail.
 
 use super::mount_plan::{Bind, MountPlan};
 use super::private::set_variable;
@@ -26,6 +26,14 @@ pub(super) struct ContainerLayout {
     command: Vec<String>,
     /// Where it has volumes that can fail.
     disks: Vec<String>,
+    has_clock_faults: bool,
+}
+
+/// The faults for which nodes have to start through the gate.
+#[derive(Clone, Copy, Debug, Default, Hash)]
+pub(super) struct GatedFaults {
+    pub(super) disks: bool,
+    pub(super) clocks: bool,
 }
 
 impl ContainerLayout {
@@ -46,11 +54,14 @@ impl ContainerLayout {
             targets,
             command: [&container["Path"]].into_iter().chain(arguments).map(text).collect(),
             disks: Vec::new(),
+            has_clock_faults: false,
         }
     }
 
-    pub(super) fn add_disks(&mut self, volumes: &[Volume]) {
-        self.disks.extend(volumes.iter().map(|it| it.target().to_owned()));
+    /// Makes it a node that has these volumes to itself.
+    pub(super) fn make_node(&mut self, faults: GatedFaults, volumes: &[Volume]) {
+        self.disks.extend(volumes.iter().filter(|_| faults.disks).map(|it| it.target().to_owned()));
+        self.has_clock_faults = faults.clocks;
     }
 }
 
@@ -138,16 +149,19 @@ impl Overlay {
         }
     }
 
-    /// Puts the gate before the command of a service that has disks.
+    /// Puts the gate before the command of a service whose disks or clocks can fail.
     pub(super) fn add_gate(&mut self, container: &ContainerLayout) -> io::Result<()> {
-        let ContainerLayout { service, command, disks, .. } = container;
-        if disks.is_empty() {
+        let ContainerLayout { service, command, disks, has_clock_faults, .. } = container;
+        if disks.is_empty() && !has_clock_faults {
             return Ok(());
         }
         let directory = self.directory(&format!("gate-{service}"), 0o755)?;
         self.mount(service, &directory, gate::DIRECTORY, "z");
         self.mount(service, &std::env::current_exe()?, gate::PROGRAM, "ro");
-        let own = [gate::PROGRAM, gate::FLAG].into_iter().chain(disks.iter().map(String::as_str));
+        let own = [gate::PROGRAM, gate::FLAG]
+            .into_iter()
+            .chain(has_clock_faults.then_some(gate::CLOCKS_FLAG))
+            .chain(disks.iter().map(String::as_str));
         if let Some(entry) = self.config["services"].get_mut(service) {
             entry["entrypoint"] = own.chain(["--"]).map(escape).collect();
             entry["command"] = command.iter().map(|it| escape(it)).collect();

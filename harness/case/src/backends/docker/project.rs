@@ -12,7 +12,7 @@
 use super::compose_config::{check_nodes, keys, retain_started, service_of};
 use super::compose_file::{active_profiles, check_file, program, read_config};
 use super::kept_projects::{KeptProject, ProjectLayout, Slot};
-use super::overlay::{BackedVolume, ContainerLayout, Overlay};
+use super::overlay::{BackedVolume, ContainerLayout, GatedFaults, Overlay};
 use super::private;
 use super::shared::SharedMounts;
 use super::storage;
@@ -98,13 +98,13 @@ pub(super) fn resolve(
 }
 
 impl Project {
-    /// Starts the project of a file with these nodes, also those of inactive profiles. With
-    /// `has_disks`, their volumes can fail. Its files are kept below `scratch`.
+    /// Starts the project of a file with these nodes, also those of inactive profiles. Its files
+    /// are kept below `scratch`.
     pub(super) fn start(
         file: &Path,
         scratch: &Path,
         nodes: &[String],
-        has_disks: bool,
+        faults: GatedFaults,
         shared: &SharedMounts,
     ) -> Result<Self, Failure> {
         let engine = Engine::find().map_err(failed)?;
@@ -132,13 +132,11 @@ impl Project {
             "tribunal: starting a private copy of {} for this run",
             project.file.display()
         ));
-        let fingerprint = fingerprint(&config, nodes, has_disks, shared);
+        let fingerprint = fingerprint(&config, nodes, faults, shared);
         let earlier_layout = earlier_layout.filter(|it| it.fingerprint == fingerprint);
         let services = keys(&config["services"]);
-        let with_disks =
-            nodes.iter().filter_map(|node| service_of(node, &services).ok()).filter(|_| has_disks);
-        let with_disks = Vec::from_iter(with_disks.cloned());
-
+        let node_services = nodes.iter().filter_map(|node| service_of(node, &services).ok());
+        let node_services = Vec::from_iter(node_services.cloned());
         let images = private::rename(&mut config, &project.name);
         let subnets = match &earlier_layout {
             Some(layout) => layout.subnets.clone(),
@@ -159,7 +157,8 @@ impl Project {
                 project.build(config.clone(), &images)?;
                 let volumes = storage::backed_volumes(&config, shared)
                     .map_err(|it| it.in_file(&project.file))?;
-                let containers = project.inspect(config.clone(), &volumes, &with_disks)?;
+                let containers =
+                    project.inspect(config.clone(), &volumes, &node_services, faults)?;
                 let translated_files = storage::files_to_translate(&containers, &moved);
                 ProjectLayout { fingerprint, subnets, translated_files, containers, volumes }
             }
@@ -221,7 +220,8 @@ impl Project {
         &mut self,
         mut config: Value,
         volumes: &[BackedVolume],
-        with_disks: &[String],
+        node_services: &[String],
+        faults: GatedFaults,
     ) -> Result<Vec<ContainerLayout>, Failure> {
         // Compose 1 would wait for a job to complete, although it has only created it.
         for (_, service) in entries_mut(&mut config["services"]) {
@@ -236,9 +236,9 @@ impl Project {
         let created = project::containers(&self.engine, &self.name).map_err(failed)?;
         let containers = created.iter().map(|container| {
             let mut layout = ContainerLayout::of(container);
-            if with_disks.iter().any(|it| it == compose::service_of(&container["Config"]).0) {
+            if node_services.iter().any(|it| it == compose::service_of(&container["Config"]).0) {
                 let id = container["Id"].as_str().unwrap_or_default();
-                layout.add_disks(&project::own_volumes(&self.engine, &created, id));
+                layout.make_node(faults, &project::own_volumes(&self.engine, &created, id));
             }
             layout
         });
@@ -376,9 +376,14 @@ fn register(engine: &Engine, file: &Path, slot: Option<&Slot>) -> Result<KeptPro
 }
 
 /// A project whose files were edited during a search is inspected again.
-fn fingerprint(config: &Value, nodes: &[String], has_disks: bool, shared: &SharedMounts) -> u64 {
+fn fingerprint(
+    config: &Value,
+    nodes: &[String],
+    faults: GatedFaults,
+    shared: &SharedMounts,
+) -> u64 {
     let mut hasher = DefaultHasher::new();
-    (config, nodes, has_disks, &shared.names).hash(&mut hasher);
+    (config, nodes, faults, &shared.names).hash(&mut hasher);
     hasher.finish()
 }
 

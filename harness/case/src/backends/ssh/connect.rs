@@ -44,10 +44,7 @@ pub(super) fn attach(
             examine(host, running, load_balancer.is_some())
         });
         let surveys = surveys.into_iter().collect::<Result<Vec<_>, _>>();
-        notes.extend(other_network(
-            &found,
-            &surveys.map_err(|why| Failure::SetUp(harmless_sentence(&why)))?,
-        ));
+        surveys.map_err(|why| Failure::SetUp(harmless_sentence(&why)))?;
     }
     let through: Vec<&str> =
         found.iter().filter(|host| host.tunnel.is_some()).map(|host| &*host.name).collect();
@@ -152,8 +149,8 @@ fn load_balancer(system: SystemUnderTest) -> Result<Option<SocketAddr>, Failure>
     };
     let refuse = |why: &str| Failure::SetUp(format!("the client host {} {why}", harmless(&name)));
     let addresses = (name.as_str(), config.client_port().unwrap_or(NODE_PORT)).to_socket_addrs();
-    match addresses.ok().and_then(|mut all| all.find(SocketAddr::is_ipv4)) {
-        None => Err(refuse("has no IPv4 address")),
+    match addresses.ok().and_then(|all| all.min_by_key(SocketAddr::is_ipv6)) {
+        None => Err(refuse("has no address")),
         Some(address) if address.ip().is_loopback() || address.ip().is_unspecified() => {
             Err(refuse(
                 "is this machine, not the service under test: use {ip}, or the address of the \
@@ -221,24 +218,6 @@ fn examine(host: &mut Host, running: &Running, is_balanced: bool) -> Result<Surv
             Err(format!("{name}: from this machine, {address} reaches a different host; {hint}"))
         }
     }
-}
-
-/// Says so if the nodes are connected with each other by other addresses than those that faults
-/// cut.
-fn other_network(hosts: &[Host], surveys: &[Survey]) -> Option<String> {
-    let peers: Vec<IpAddr> =
-        surveys.iter().flat_map(|it| &it.connections).map(|(_, peer)| peer.ip()).collect();
-    let stray = |(host, survey): (&Host, &Survey)| {
-        let used = survey.addresses.iter().find(|ip| peers.contains(ip))?;
-        let is_missed = host.grants.links
-            && hosts.len() > 1
-            && !survey.addresses.contains(&host.address.into());
-        is_missed.then(|| format!("{} at {used}, not {}", host.name, host.address))
-    };
-    let strays: Vec<String> = hosts.iter().zip(surveys).filter_map(stray).collect();
-    let hint = "network faults will not affect this traffic unless `address` in the inventory is \
-                on that network";
-    (!strays.is_empty()).then(|| format!("the service reaches {}: {hint}", strays.join("; ")))
 }
 
 /// Refuses a tunnel that the clients of a user's system might miss: on another port of its address

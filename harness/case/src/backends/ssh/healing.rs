@@ -5,7 +5,7 @@ use harness_config::terminal::output::tell;
 use harness_config::terminal::screen::harmless;
 use nemesis::ledger::Mode;
 use std::collections::BTreeSet;
-use std::net::SocketAddr;
+
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
 use targets_core::threads;
@@ -146,7 +146,7 @@ impl HostToHeal {
         if let Some(recorded) = leftovers.service.as_ref().filter(is_other) {
             let original = (host.address, host.port);
             (host.address, host.port) = match leftovers.address {
-                Some(SocketAddr::V4(address)) => (*address.ip(), address.port()),
+                Some(address) => (address.ip(), address.port()),
                 _ => (host.address, self.settings.ports.first().copied().unwrap_or(0)),
             };
             states.push(restore_service(host, recorded, false, mode)?);

@@ -21,7 +21,7 @@ use harness_config::exit::Failure;
 use jiff::civil::Time;
 use serde::Deserialize;
 use std::collections::BTreeMap;
-use std::net::Ipv4Addr;
+use std::net::IpAddr;
 use std::path::Path;
 use targets_linux::cluster::NODE_PORT;
 use targets_ssh::{DEFAULT_POLICY, Grants, HostSettings, PowerSwitch, Wanted};
@@ -70,7 +70,7 @@ struct File {
     boot_timeout: Option<String>,
     other_binary: Option<String>,
     #[serde(default)]
-    never_touch: Vec<Ipv4Addr>,
+    never_touch: Vec<IpAddr>,
     window: Option<String>,
     port: Option<u16>,
     #[serde(default)]
@@ -81,7 +81,7 @@ struct File {
 #[derive(Debug, Default, Deserialize)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case")]
 struct One {
-    address: Option<Ipv4Addr>,
+    address: Option<IpAddr>,
     port: Option<u16>,
     faults: Option<Vec<Grant>>,
     role: Option<String>,

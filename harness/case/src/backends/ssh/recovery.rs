@@ -9,7 +9,7 @@ use crate::backends::registry;
 use harness_store::RunDir;
 use nemesis::ledger::Mode;
 use serde::{Deserialize, Serialize};
-use std::net::Ipv4Addr;
+use std::net::IpAddr;
 use targets_core::links::NodeId;
 use targets_ssh::{Grants, Host, HostSettings, PowerSwitch, Wanted};
 
@@ -26,7 +26,7 @@ pub(super) struct Visited {
 #[derive(Debug, Serialize, Deserialize)]
 pub(super) struct VisitedHost {
     name: String,
-    address: Ipv4Addr,
+    address: IpAddr,
     port: u16,
     settings: HostSettings,
 }

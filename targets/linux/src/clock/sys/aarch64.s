@@ -21,10 +21,10 @@ tribunal_clock_gettime:                 // w0: the clock, x1: the timespec
     ldr     x12, [x11], #8
     and     x12, x12, #1
     add     x11, x11, x12, lsl #7
-    mov     w12, #0xd2                  // 1, 4, 6, 7: monotonic, raw, coarse, boot time
+    mov     w12, #0x2d2                 // 1, 4, 6, 7, 9: monotonic, raw, coarse, boot time
     lsr     w12, w12, w9
     tbnz    w12, #0, 8f
-    mov     w12, #0x821                 // 0, 5, 11: wall, coarse, atomic time
+    mov     w12, #0x921                 // 0, 5, 8, 11: wall, coarse, alarm, atomic time
     lsr     w12, w12, w9
     tbz     w12, #0, 2f
     add     x11, x11, #64

@@ -74,7 +74,7 @@ fn new_listener(filter: &[Instruction]) -> io::Result<RawFd> {
     installed
 }
 
-fn send_descriptor(to: &UnixStream, descriptor: RawFd) -> io::Result<()> {
+pub(crate) fn send_descriptor(to: &UnixStream, descriptor: RawFd) -> io::Result<()> {
     let mut byte = [0_u8; 1];
     let mut part = libc::iovec { iov_base: byte.as_mut_ptr().cast(), iov_len: 1 };
     let mut space = [0_u64; DESCRIPTOR_SPACE / 8];

@@ -37,6 +37,7 @@ use targets_linux::cluster::output::NewsDesk;
 use targets_linux::cluster::port_probe::reacts_to_close;
 use targets_linux::cluster::process::{self, Node, Place, Program};
 use targets_linux::cluster::shell::{NodeCommand, PortCheck};
+use targets_linux::interfaces::own_addresses;
 use targets_linux::nursery::Nursery;
 
 /// Longer than any order may take.
@@ -237,6 +238,8 @@ impl Input {
 }
 
 const NOT_BEGUN: &str = "the run has not started on this host";
+
+const NO_LINK_FAULTS: &str = "link faults are not available on this host";
 
 struct Agent {
     helper: Option<Helper>,
@@ -446,8 +449,7 @@ impl Agent {
             Order::ClockRemark => Ok(Answer::Remark(seat.node.place().clock_remark())),
             Order::SetLinks { at_ns, links } => {
                 granted(grants.links, "\"links\"")?;
-                let helper =
-                    self.helper.as_mut().ok_or("link faults are not available on this host")?;
+                let helper = self.helper.as_mut().ok_or(NO_LINK_FAULTS)?;
                 let corrupts =
                     links.from.iter().chain([&links.to_clients]).any(|it| it.corrupt_ppm > 0);
                 granted(
@@ -459,6 +461,18 @@ impl Agent {
                 }
                 helper.set(at_ns, links, seat.node.pids()).map(|()| Answer::Done)
             }
+            Order::ListAddresses => own_addresses()
+                .map(Answer::Addresses)
+                .map_err(|error| format!("cannot list the addresses of the host: {error}")),
+            Order::TakePassedFlows => {
+                self.helper.as_mut().ok_or(NO_LINK_FAULTS)?.take_passed_flows().map(Answer::Flows)
+            }
+            Order::FindOwners(ports) => self
+                .helper
+                .as_mut()
+                .ok_or(NO_LINK_FAULTS)?
+                .owners(ports, seat.node.pids())
+                .map(Answer::Owners),
             Order::CountLinks => match &mut self.helper {
                 Some(helper) => helper.count().map(Answer::Counters),
                 None => Ok(Answer::Counters(Vec::new())),

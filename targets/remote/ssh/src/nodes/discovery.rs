@@ -149,7 +149,7 @@ pub(super) fn listening_ports(pids: &[i32]) -> BTreeSet<u16> {
 }
 
 /// The inodes of a process's sockets.
-fn inodes(pid: i32) -> impl Iterator<Item = u64> {
+pub(super) fn inodes(pid: i32) -> impl Iterator<Item = u64> {
     let descriptors = fs::read_dir(format!("/proc/{pid}/fd")).into_iter().flatten().flatten();
     descriptors.filter_map(|entry| {
         let target = fs::read_link(entry.path()).ok()?;
@@ -164,7 +164,7 @@ pub(super) struct Socket {
     pub(super) remote: SocketAddr,
     pub(super) listens: bool,
     pub(super) is_tcp: bool,
-    inode: u64,
+    pub(super) inode: u64,
 }
 
 /// The listening and the connected sockets in the network namespace of a process.

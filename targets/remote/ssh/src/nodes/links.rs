@@ -15,42 +15,29 @@
 //! passes the queue over when nobody listens, so that both end with it: packets go as before. The
 //! process ends when its input does.
 
+use super::crossings::{Owner, PassedFlows, Port, owners};
 use super::discovery::{listening_ports, sockets};
+use super::link_table::{LinkTable, QUEUE};
 use super::probes::now_ns;
 use super::words::{Counted, Links, Part, say, write_line};
 use nfq::{Message, Queue, Verdict};
 use nix::poll::{PollFd, PollFlags, ppoll};
+use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use std::cmp::Reverse;
 use std::collections::{BTreeSet, BinaryHeap};
 use std::io::{self, BufRead, BufReader};
-use std::net::Ipv4Addr;
+use std::net::{IpAddr, Ipv4Addr};
 use std::os::fd::AsFd;
 use std::process::{Child, ChildStdin, ChildStdout, Command, Stdio};
 use std::thread::JoinHandle;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 use targets_core::environment::LinkCounters;
 use targets_core::links::Link;
 use targets_core::links::course::{Course, Fate};
-use targets_linux::filter::{
-    self, Change, DESTINATION, IPV4_ADDRESS, SOURCE, Table, address, compare, expression, load,
-    lookup, meta,
-};
-use targets_linux::netlink::{Batch, NetlinkError};
+use targets_linux::interfaces::interfaces;
+use targets_linux::ip_packet::{Flow, IpPacket, TCP, UDP};
 
-/// `NFPROTO_IPV4`, `NF_INET_LOCAL_IN`, `NF_INET_LOCAL_OUT`, and a place before everybody else.
-const FAMILY: u8 = 2;
-const LOCAL_IN: u32 = 1;
-const LOCAL_OUT: u32 = 3;
-const FIRST: i32 = -300;
-
-const PEERS: &str = "peers";
-const CLIENTS: &str = "clients";
-const IN: &str = "in";
-const OUT: &str = "out";
-
-/// The number of the queue: one that programs hardly take.
-const QUEUE: u16 = 7077;
 const PACKETS_MAX: u32 = 1 << 16;
 
 /// How long it may be before packets are looked after, while links are touched, and otherwise.
@@ -59,6 +46,9 @@ const IDLE: Duration = Duration::from_millis(50);
 
 /// In a pod, the helper's CPU time comes out of the workload's share.
 const BUSY_IN_POD: Duration = Duration::from_millis(1);
+
+/// A packet for an unknown address has the host's addresses read again, but no more often.
+const ADDRESSES_FRESH_FOR: Duration = Duration::from_millis(20);
 
 /// What the process is told.
 #[derive(Debug, Serialize, Deserialize)]
@@ -72,10 +62,12 @@ enum Order {
     },
     Count,
     Ports(Vec<i32>),
+    TakePassedFlows,
+    Owners {
+        ports: Vec<Port>,
+        pids: Vec<i32>,
+    },
 }
-
-/// The counters and the ports, of which at most one was asked for.
-type Answer = Result<(Vec<Counted>, Vec<u16>), String>;
 
 /// The agent's end of it.
 #[derive(Debug)]
@@ -103,7 +95,7 @@ impl Helper {
         let streams = child.stdin.take().zip(child.stdout.take()).ok_or("it has no pipes")?;
         let mut helper = Self { child, orders: streams.0, answers: BufReader::new(streams.1) };
         match helper.answer() {
-            Ok(_) => Ok(helper),
+            Ok(()) => Ok(helper),
             Err(why) => {
                 let _ = helper.child.kill();
                 let mut complaint = String::new();
@@ -119,28 +111,40 @@ impl Helper {
 
     /// Says whose packets may be touched.
     pub(super) fn guard(&mut self, part: &Part) -> Result<(), String> {
-        self.ask(&Order::Guard(Box::new(part.clone()))).map(drop)
+        self.ask(&Order::Guard(Box::new(part.clone())))
     }
 
     pub(super) fn set(&mut self, at_ns: u64, links: Links, pids: Vec<i32>) -> Result<(), String> {
-        self.ask(&Order::Set { at_ns, links, pids }).map(drop)
+        self.ask(&Order::Set { at_ns, links, pids })
     }
 
     pub(super) fn count(&mut self) -> Result<Vec<Counted>, String> {
-        Ok(self.ask(&Order::Count)?.0)
+        self.ask(&Order::Count)
     }
 
     /// The ports on which these processes listen, which only root sees of another user's.
     pub(super) fn ports(&mut self, pids: &[i32]) -> Result<Vec<u16>, String> {
-        Ok(self.ask(&Order::Ports(pids.to_vec()))?.1)
+        self.ask(&Order::Ports(pids.to_vec()))
     }
 
-    fn ask(&mut self, order: &Order) -> Answer {
+    pub(super) fn take_passed_flows(&mut self) -> Result<Vec<(usize, Flow)>, String> {
+        self.ask(&Order::TakePassedFlows)
+    }
+
+    pub(super) fn owners(
+        &mut self,
+        ports: Vec<Port>,
+        pids: Vec<i32>,
+    ) -> Result<Vec<Owner>, String> {
+        self.ask(&Order::Owners { ports, pids })
+    }
+
+    fn ask<T: DeserializeOwned>(&mut self, order: &Order) -> Result<T, String> {
         write_line(&self.orders, order).map_err(|error| error.to_string())?;
         self.answer()
     }
 
-    fn answer(&mut self) -> Answer {
+    fn answer<T: DeserializeOwned>(&mut self) -> Result<T, String> {
         let mut line = String::new();
         let read = self.answers.read_line(&mut line).map_err(|error| error.to_string())?;
         if read == 0 {
@@ -164,8 +168,7 @@ impl Drop for Helper {
 /// What the kernel does not grant.
 pub fn serve() -> Result<(), String> {
     let packets = Packets::open();
-    let opened: Answer = packets.as_ref().map(|_| Default::default()).map_err(Clone::clone);
-    say(&opened);
+    say(&packets.as_ref().map(drop));
     let mut packets = packets?;
     let mut input = BufReader::new(io::stdin());
     loop {
@@ -183,19 +186,20 @@ pub fn serve() -> Result<(), String> {
             return Ok(());
         }
         let counted = |way: &Way| Counted { all: way.counters, of_service: way.of_service };
-        let answer: Answer = match serde_json::from_slice(line.as_bytes()) {
-            Ok(Order::Guard(part)) => packets.guard(*part).map(|()| Default::default()),
-            Ok(Order::Set { at_ns, links, pids }) => {
-                packets.set(at_ns, links, &pids).map(|()| Default::default())
-            }
-            Ok(Order::Count) => Ok((packets.ways.iter().map(counted).collect(), Vec::new())),
-            Ok(Order::Ports(pids)) => {
-                Ok((Vec::new(), listening_ports(&pids).into_iter().collect()))
-            }
-            Err(error) => Err(error.to_string()),
-        };
-        say(&answer);
+        match serde_json::from_slice(line.as_bytes()) {
+            Ok(Order::Guard(part)) => say(&packets.guard(*part)),
+            Ok(Order::Set { at_ns, links, pids }) => say(&packets.set(at_ns, links, &pids)),
+            Ok(Order::Count) => succeed(Vec::from_iter(packets.ways.iter().map(counted))),
+            Ok(Order::Ports(pids)) => succeed(listening_ports(&pids)),
+            Ok(Order::TakePassedFlows) => succeed(packets.passed_flows.take()),
+            Ok(Order::Owners { ports, pids }) => succeed(owners(&ports, &pids)),
+            Err(error) => say(&Err::<(), _>(error.to_string())),
+        }
     }
+}
+
+fn succeed(answer: impl Serialize) {
+    say(&Ok::<_, String>(answer));
 }
 
 /// The TCP ports on which any container of this pod listens.
@@ -251,7 +255,7 @@ impl Ord for Flight {
 }
 
 struct Packets {
-    table: Table,
+    table: Option<LinkTable>,
     queue: Queue,
     part: Option<Part>,
     /// Where the node listens. Other programs' packets are never touched.
@@ -261,8 +265,11 @@ struct Packets {
     port_scan: Option<JoinHandle<Vec<u16>>>,
     /// From everybody, by position, and to the clients; of a pod, then to every node.
     ways: Vec<Way>,
-    /// Of a pod: each node's addresses.
-    addresses: Vec<Vec<Ipv4Addr>>,
+    /// The addresses of each node.
+    addresses: Vec<Vec<IpAddr>>,
+    /// Those of this host with its broadcast addresses, and when they were read.
+    own_addresses: Option<(BTreeSet<IpAddr>, Instant)>,
+    passed_flows: PassedFlows,
     flights: BinaryHeap<Reverse<Flight>>,
     arrivals: u64,
 }
@@ -270,8 +277,7 @@ struct Packets {
 impl Packets {
     /// Tries table and queue: a host that has none of them says so before the run.
     fn open() -> Result<Self, String> {
-        let refused = |error: NetlinkError| format!("the packet filter rejected {error}");
-        let table = Table::new(FAMILY).map_err(refused)?;
+        LinkTable::create(0).map_err(|error| error.to_string())?;
         let mut queue = Queue::open().map_err(|error| format!("a packet queue: {error}"))?;
         let set_up = |queue: &mut Queue| -> io::Result<()> {
             queue.bind(QUEUE)?;
@@ -283,13 +289,15 @@ impl Packets {
         queue.set_nonblocking(true);
         let (ways, flights) = (Vec::new(), BinaryHeap::new());
         Ok(Self {
-            table,
+            table: None,
             queue,
             part: None,
             service_ports: BTreeSet::new(),
             port_scan: None,
             ways,
             addresses: Vec::new(),
+            own_addresses: None,
+            passed_flows: PassedFlows::default(),
             flights,
             arrivals: 0,
         })
@@ -308,39 +316,7 @@ impl Packets {
         if part.pod.is_some() {
             self.service_ports.extend(ports_of_pod());
         }
-        let make = |change: &mut Change<'_>, is_old: bool| {
-            change.table();
-            change.set(PEERS, 1, IPV4_ADDRESS, 4);
-            change.set(CLIENTS, 2, IPV4_ADDRESS, 4);
-            for (chain, hook, field, set) in
-                [(IN, LOCAL_IN, SOURCE, PEERS), (OUT, LOCAL_OUT, DESTINATION, CLIENTS)]
-            {
-                change.chain(chain, hook, FIRST);
-                // Where the port of SSH stands: our end of the connection.
-                let port = if chain == IN { 2 } else { 0 };
-                change.rule(chain, |b| {
-                    meta(b, libc::NFT_META_L4PROTO);
-                    compare(b, libc::NFT_CMP_EQ, &[libc::IPPROTO_TCP as u8]);
-                    load(b, libc::NFT_PAYLOAD_TRANSPORT_HEADER, port, 2, libc::NFT_REG_1);
-                    compare(b, libc::NFT_CMP_EQ, &part.ssh_port.to_be_bytes());
-                    filter::decide(b, true);
-                });
-                change.rule(chain, |b| {
-                    address(b, field, libc::NFT_REG32_00);
-                    lookup(b, set, 0);
-                    filter::count(b);
-                    if is_old { old_queue(b) } else { queue(b) }
-                });
-            }
-        };
-        let try_to_make = |is_old: bool| {
-            let mut change = self.table.change();
-            make(&mut change, is_old);
-            change.commit()
-        };
-        try_to_make(false)
-            .or_else(|_| try_to_make(true))
-            .map_err(|error| format!("the packet filter rejected {error}"))?;
+        self.table = Some(LinkTable::create(part.ssh_port).map_err(|error| error.to_string())?);
         let me = part.node;
         let way = |name: String| Way {
             link: Link::default(),
@@ -373,29 +349,24 @@ impl Packets {
                 .iter()
                 .any(|it| it.get(at).is_some_and(|link| !link.is_clear()))
         };
-        let pods = links.addresses.iter().enumerate().filter(|(at, _)| is_touched(*at));
-        let pods = pods.flat_map(|(_, addresses)| addresses).filter(|it| !it.is_unspecified());
-        let pods: BTreeSet<Vec<u8>> = pods.map(|address| address.octets().to_vec()).collect();
+        let peers = links.addresses.iter().enumerate().filter(|(at, _)| is_touched(*at));
+        let peers = peers.flat_map(|(_, addresses)| addresses).filter(|it| !it.is_unspecified());
+        let mut senders = BTreeSet::from_iter(peers.copied());
+        let receivers = match part.pod {
+            Some(_) => senders.clone(),
+            None => BTreeSet::from_iter(part.clients.filter(|_| !to_clients.is_clear())),
+        };
+        senders.extend(part.clients.filter(|_| is_touched(part.nodes.len())));
         self.addresses = links.addresses;
         let asked: Vec<Link> = links.from.into_iter().chain([to_clients]).chain(links.to).collect();
-        if asked.len() != self.ways.len() {
+        if asked.len() != self.ways.len() || self.addresses.len() > part.nodes.len() {
             return Err(format!("got {} links, expected {}", asked.len(), self.ways.len()));
         }
-        let addresses = part.nodes.iter().map(|(address, _)| Some(*address)).chain([part.clients]);
-        let touched = addresses.zip(&asked).filter(|(_, link)| !link.is_clear());
-        let peers: Vec<Vec<u8>> = touched.filter_map(|(a, _)| Some(a?.octets().to_vec())).collect();
-        let clients = part.clients.filter(|_| !to_clients.is_clear());
-        let clients: Vec<Vec<u8>> =
-            clients.iter().map(|a: &Ipv4Addr| a.octets().to_vec()).collect();
-        let (peers, clients) = match part.pod {
-            Some(_) => (Vec::from_iter(pods.clone()), Vec::from_iter(pods)),
-            None => (peers, clients),
-        };
         std::thread::sleep(left);
-        let mut change = self.table.change();
-        change.replace(PEERS, peers);
-        change.replace(CLIENTS, clients);
-        change.commit().map_err(|error| format!("the packet filter rejected {error}"))?;
+        self.table
+            .iter()
+            .try_for_each(|it| it.fill(&senders, &receivers))
+            .map_err(|error| error.to_string())?;
         // A restart may have given it other ports. While it is down, the last ones stay.
         let are_listed = part.running.as_ref().is_some_and(|service| !service.ports.is_empty());
         if !are_listed && asked.iter().any(|link| !link.is_clear()) {
@@ -495,85 +466,94 @@ impl Packets {
     }
 
     /// The link of a packet, and whether it is a probe; nothing for one that is not the run's.
-    fn way_of(&self, packet: &[u8]) -> Option<(usize, bool)> {
-        let part = self.part.as_ref()?;
-        let header = usize::from(packet.first()? & 0x0f) * 4;
-        let at = |from: usize| -> Option<Ipv4Addr> {
-            Some(<[u8; 4]>::try_from(packet.get(from..from + 4)?).ok()?.into())
+    fn way_of(&mut self, packet: &[u8]) -> Option<(usize, bool)> {
+        let packet = IpPacket::parse(packet).filter(|it| !it.is_neighbour_discovery())?;
+        let is_pod = self.part.as_ref()?.pod.is_some();
+        if is_pod { self.way_in_pod(&packet) } else { self.way_on_host(&packet) }
+    }
+
+    fn node_of(&self, address: IpAddr) -> Option<usize> {
+        self.addresses.iter().position(|it| it.contains(&address))
+    }
+
+    /// Whether an address leads to this host. A router also sees the packets of others.
+    fn is_own(&mut self, address: IpAddr) -> bool {
+        let is_settled = |(known, read): &(BTreeSet<IpAddr>, Instant)| {
+            known.contains(&address) || read.elapsed() < ADDRESSES_FRESH_FOR
         };
-        let (from, to) = (at(12)?, at(16)?);
-        let port =
-            |from: usize| Some(u16::from_be_bytes(packet.get(from..from + 2)?.try_into().ok()?));
-        let protocol = i32::from(*packet.get(9)?);
-        let (nodes, me) = (part.nodes.len(), usize::from(part.node.0));
-        if part.pod.is_some() {
-            let is_tcp = protocol == libc::IPPROTO_TCP;
-            let ends = [(from, port(header)?), (to, port(header + 2)?)];
-            return self
-                .way_in_pod(part, is_tcp, ends)
-                .filter(|_| is_tcp || protocol == libc::IPPROTO_UDP);
+        if address.is_multicast() || address.is_loopback() || address == Ipv4Addr::BROADCAST {
+            return true;
         }
-        let peer =
-            part.nodes.iter().position(|(address, _)| *address == from).filter(|it| *it != me);
-        let (way, [theirs, ours]) = match (peer, part.clients) {
-            _ if protocol != libc::IPPROTO_TCP && protocol != libc::IPPROTO_UDP => return None,
-            (Some(peer), _) => (peer, [port(header)?, port(header + 2)?]),
-            (_, Some(clients)) if clients == from => (nodes, [port(header)?, port(header + 2)?]),
-            (_, Some(clients)) if clients == to => (nodes + 1, [port(header + 2)?, port(header)?]),
-            _ => return None,
+        if !self.own_addresses.as_ref().is_some_and(is_settled) {
+            let all = interfaces()
+                .into_iter()
+                .flatten()
+                .flat_map(|it| [it.addresses, it.broadcast_addresses]);
+            self.own_addresses = Some((all.flatten().collect(), Instant::now()));
+        }
+        self.own_addresses.as_ref().is_some_and(|(known, _)| known.contains(&address))
+    }
+
+    fn way_on_host(&mut self, packet: &IpPacket<'_>) -> Option<(usize, bool)> {
+        let Flow { protocol, from, to } = packet.flow()?;
+        let Part { nodes, node, clients, .. } = self.part.as_ref()?;
+        let (nodes, me) = (nodes.len(), usize::from(node.0));
+        let peer = self.node_of(from.ip()).filter(|it| *it != me);
+        let (way, theirs, ours) = match peer {
+            Some(peer) => (peer, from, to),
+            None if *clients == Some(from.ip()) => (nodes, from, to),
+            None if *clients == Some(to.ip()) => (nodes + 1, to, from),
+            None => return None,
         };
+        if !self.is_own(ours.ip()) {
+            return None;
+        }
+        let part = self.part.as_ref()?;
         let own_port = part.nodes[me].1;
-        let is_probe = protocol == libc::IPPROTO_UDP && Some(ours) == own_port.checked_add(1);
+        let is_probe = protocol == UDP && Some(ours.port()) == own_port.checked_add(1);
         // A connection belongs to the service at the end that listens. The peers of a node that the
         // run has started were not surveyed, and are taken to listen where it does.
         let is_of_peer = |peer: usize| {
-            theirs == part.nodes[peer].1
-                || part.ports.get(peer).is_some_and(|ports| ports.contains(&theirs))
-                || part.running.is_none() && self.service_ports.contains(&theirs)
+            theirs.port() == part.nodes[peer].1
+                || part.ports.get(peer).is_some_and(|ports| ports.contains(&theirs.port()))
+                || part.running.is_none() && self.service_ports.contains(&theirs.port())
         };
-        let is_of_service =
-            ours == own_port || self.service_ports.contains(&ours) || peer.is_some_and(is_of_peer);
-        (is_probe || is_of_service).then_some((way, is_probe))
+        let is_of_service = ours.port() == own_port
+            || self.service_ports.contains(&ours.port())
+            || peer.is_some_and(is_of_peer);
+        let is_protected = [from, to].iter().any(|it| part.never.contains(&it.ip()));
+        if (is_probe || is_of_service) && !is_protected {
+            return Some((way, is_probe));
+        }
+        if let Some(peer) = peer.filter(|it| self.ways[*it].link.drop && !is_probe) {
+            self.passed_flows.record(peer, packet);
+        }
+        None
     }
 
-    /// The same in a pod, for a packet's source and destination.
-    fn way_in_pod(
-        &self,
-        part: &Part,
-        is_tcp: bool,
-        [from, to]: [(Ipv4Addr, u16); 2],
-    ) -> Option<(usize, bool)> {
+    /// A pod has its network to itself, so a cut takes every packet.
+    fn way_in_pod(&self, packet: &IpPacket<'_>) -> Option<(usize, bool)> {
+        let part = self.part.as_ref()?;
         let me = usize::from(part.node.0);
-        let node_of = |address| self.addresses.iter().position(|it| it.contains(&address));
-        let is_inbound = node_of(to.0) == Some(me);
-        let (ours, theirs) = if is_inbound { (to, from) } else { (from, to) };
-        let peer = node_of(theirs.0).filter(|peer| *peer != me)?;
-        let way = if is_inbound { peer } else { part.nodes.len() + 2 + peer };
-        let is_decided_here =
-            if is_tcp { self.service_ports.contains(&ours.1) } else { is_inbound };
-        let is_probe = !is_tcp && Some(to.1) == part.nodes[me].1.checked_add(1);
+        let sender = self.node_of(packet.source).filter(|it| *it != me);
+        let way = match sender {
+            Some(peer) => peer,
+            None => {
+                part.nodes.len() + 2 + self.node_of(packet.destination).filter(|it| *it != me)?
+            }
+        };
+        let is_cut = self.ways.get(way)?.link.drop;
+        let Some(flow) = packet.flow() else { return is_cut.then_some((way, false)) };
+        let ours = if sender.is_some() { flow.to } else { flow.from };
+        let is_decided_here = match flow.protocol {
+            TCP => self.service_ports.contains(&ours.port()),
+            _ => sender.is_some(),
+        };
+        let is_probe =
+            flow.protocol == UDP && Some(flow.to.port()) == part.nodes[me].1.checked_add(1);
         // A probe has to show that the receiver's end holds.
-        (is_decided_here || self.ways.get(way)?.link.drop && !is_probe).then_some((way, is_probe))
+        (is_decided_here || is_cut && !is_probe).then_some((way, is_probe))
     }
-}
-
-/// To the queue, or on its way if nobody listens there.
-fn queue(b: &mut Batch) {
-    expression(b, "queue", |b| {
-        b.attribute(1, &QUEUE.to_be_bytes());
-        b.attribute(2, &1_u16.to_be_bytes());
-        b.attribute(3, &1_u16.to_be_bytes());
-    });
-}
-
-/// The same, for kernels that only know it as a target of iptables: `struct xt_NFQ_info_v3`.
-fn old_queue(b: &mut Batch) {
-    let info = [QUEUE.to_ne_bytes(), 1_u16.to_ne_bytes(), 1_u16.to_ne_bytes(), [0, 0]].concat();
-    expression(b, "target", |b| {
-        b.attribute(1, b"NFQUEUE\0");
-        b.attribute(2, &3_u32.to_be_bytes());
-        b.attribute(3, &info);
-    });
 }
 
 /// Flips a bit of the payload and sets the checksum right, so that nobody notices it on the way;
@@ -599,19 +579,13 @@ fn flip(packet: &mut [u8], entropy: u64) -> bool {
 /// The bit of the payload that is drawn, where the sixteen bits begin that are summed up with it,
 /// and where the checksum stands.
 fn places(packet: &[u8], entropy: u64) -> Option<(usize, usize, usize)> {
-    let transport = usize::from(packet.first()? & 0x0f) * 4;
-    let (header, checksum) = match *packet.get(9)? {
-        6 => (usize::from(packet.get(transport + 12)? >> 4) * 4, transport + 16),
-        17 => (8, transport + 6),
-        _ => return None,
-    };
-    packet.get(checksum + 1)?;
-    let payload = packet.len().checked_sub(transport + header).filter(|length| *length > 0)?;
-    let bit = (transport + header) * 8 + (entropy % (payload as u64 * 8)) as usize;
+    let parsed = IpPacket::parse(packet)?;
+    let payload = parsed.payload().filter(|it| !it.is_empty())?.len();
+    let transport = packet.len() - parsed.transport.len();
+    let checksum = transport + if parsed.protocol == TCP { 16 } else { 6 };
+    let bit = (packet.len() - payload) * 8 + (entropy % (payload as u64 * 8)) as usize;
     let at = bit / 8;
-    let word = at - (at - transport) % 2;
-    // A header that is said to be shorter than it is would put the checksum into the payload.
-    (word > checksum).then_some((bit, word, checksum))
+    Some((bit, at - (at - transport) % 2, checksum))
 }
 
 #[cfg(test)]

@@ -21,9 +21,11 @@
 pub(crate) mod agent;
 pub(super) mod command;
 mod container;
+mod crossings;
 mod discovery;
 pub(crate) mod keeper;
 mod line;
+mod link_table;
 pub(crate) mod links;
 mod listener;
 mod log_file;

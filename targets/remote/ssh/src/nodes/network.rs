@@ -4,16 +4,18 @@
 //! All of them change their links at the same moment, which the controller translates into the time
 //! of each host's own clock.
 
+use super::crossings::{Owner, Port, is_of_service};
 use super::line::Line;
 use super::pod::PodAgent;
 use super::probes::{Probes, now_ns};
 use super::words::{Answer, Arrival, Counted, Links, Order, ear_of};
 use crate::{Host, Hosts};
+use std::collections::BTreeMap;
 use std::io;
-use std::net::{Ipv4Addr, SocketAddr};
+use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
-use targets_core::environment::{LinkCounters, LinkSeen};
+use targets_core::environment::{Crossing, LinkCounters, LinkSeen};
 use targets_core::links::{Endpoint, Link, LinkMatrix, NodeId};
 
 /// Links change so long after all hosts have been told.
@@ -35,8 +37,10 @@ const ASK_PODS_EVERY: Duration = Duration::from_millis(30);
 pub struct Network {
     /// A pod has none while it is being replaced.
     lines: Vec<Option<Arc<Line>>>,
-    /// The addresses of each node, if nodes are existing pods.
-    pods: Option<Vec<Vec<Ipv4Addr>>>,
+    /// Whether the nodes are existing pods.
+    has_pods: bool,
+    /// The addresses of each node, beginning with the one at which the run reaches it.
+    addresses: Vec<Vec<IpAddr>>,
     /// Where each host hears probes; nothing where clients come by a tunnel.
     ears: Vec<Option<SocketAddr>>,
     probes: Probes,
@@ -53,14 +57,16 @@ impl Network {
         let ear = |host: &Host| host.clients().and_then(|_| ear_of(host.address, host.port));
         let (lines, ears) =
             (lines.into_iter().map(Some).collect(), hosts.hosts.iter().map(ear).collect());
-        Ok(Self { lines, ears, pods: None, ..Self::of_pods(hosts.hosts.len())? })
+        let addresses = hosts.hosts.iter().map(|host| vec![host.address]).collect();
+        Ok(Self { lines, ears, has_pods: false, addresses, ..Self::of_pods(hosts.hosts.len())? })
     }
 
     /// The links between so many pods, which have neither an agent nor an address yet.
     pub fn of_pods(nodes: usize) -> io::Result<Self> {
         Ok(Self {
             lines: vec![None; nodes],
-            pods: Some(Vec::new()),
+            has_pods: true,
+            addresses: Vec::new(),
             ears: vec![None; nodes],
             probes: Probes::open(0, nodes as u8, nodes as u8)?,
             round: 0,
@@ -75,8 +81,75 @@ impl Network {
     }
 
     /// The agents learn them with the next links.
-    pub fn set_addresses(&mut self, addresses: Vec<Vec<Ipv4Addr>>) {
-        self.pods = Some(addresses);
+    pub fn set_addresses(&mut self, addresses: Vec<Vec<IpAddr>>) {
+        self.addresses = addresses;
+    }
+
+    /// Asks the hosts for all their addresses, which a failover may have moved. One that several hosts
+    /// have, such as that of a container bridge, stands for none of them.
+    fn learn_addresses(&mut self) -> Result<(), String> {
+        let mut reported = self.addresses.clone();
+        for (known, answer) in reported.iter_mut().zip(self.ask_all(|_| Order::ListAddresses)) {
+            if let Some(Answer::Addresses(addresses)) = answer? {
+                known.truncate(1);
+                known.extend(addresses);
+            }
+        }
+        let has_one_host =
+            |address: &&IpAddr| reported.iter().filter(|it| it.contains(address)).count() == 1;
+        for (known, all) in self.addresses.iter_mut().zip(&reported) {
+            known.truncate(1);
+            known.extend(all[1..].iter().filter(has_one_host));
+        }
+        Ok(())
+    }
+
+    /// See [`super::crossings`]. A host that does not answer is reported as lost.
+    pub(crate) fn take_crossings(&self) -> Vec<Crossing> {
+        let mut flows = Vec::new();
+        for (to, answer) in self.ask_all(|_| Order::TakePassedFlows).into_iter().enumerate() {
+            if let Ok(Some(Answer::Flows(passed))) = answer {
+                flows.extend(passed.into_iter().map(|(from, flow)| (from, to, flow)));
+            }
+        }
+        let ends = flows.iter().flat_map(|(from, to, it)| {
+            [(*from, (it.protocol, it.from.port())), (*to, (it.protocol, it.to.port()))]
+        });
+        let owners = self.find_owners(&Vec::from_iter(ends));
+        let owner = |host, port| owners.get(&(host, port)).copied().unwrap_or(Owner::Nobody);
+        flows.retain(|(from, to, it)| {
+            is_of_service(
+                it,
+                owner(*from, (it.protocol, it.from.port())),
+                owner(*to, (it.protocol, it.to.port())),
+            )
+        });
+        let endpoint = |position| Endpoint::at(position, self.lines.len());
+        flows
+            .iter()
+            .map(|(from, to, flow)| Crossing {
+                from: endpoint(*from),
+                to: endpoint(*to),
+                path: flow.to_string(),
+            })
+            .collect()
+    }
+
+    /// The owners of these ports, each of the host at some position.
+    fn find_owners(&self, ports: &[(usize, Port)]) -> BTreeMap<(usize, Port), Owner> {
+        let mut owners = BTreeMap::new();
+        if ports.is_empty() {
+            return owners;
+        }
+        let of_host = |host: usize| ports.iter().copied().filter(move |it| it.0 == host);
+        let answers =
+            self.ask_all(|host| Order::FindOwners(of_host(host).map(|it| it.1).collect()));
+        for (host, answer) in answers.into_iter().enumerate() {
+            if let Ok(Some(Answer::Owners(found))) = answer {
+                owners.extend(of_host(host).zip(found));
+            }
+        }
+        owners
     }
 
     /// Gives every agent its order, and then waits for one answer after the other. A pod may go at
@@ -89,7 +162,7 @@ impl Network {
         let answers = told.into_iter().map(|told| {
             let Some((line, was_off, told)) = told else { return Ok(None) };
             match told.and_then(super::line::Answering::wait) {
-                Err(_) if was_off || self.pods.is_some() && line.lost().is_some() => Ok(None),
+                Err(_) if was_off || self.has_pods && line.lost().is_some() => Ok(None),
                 answer => answer.map(Some),
             }
         });
@@ -100,6 +173,10 @@ impl Network {
     pub fn set(&mut self, matrix: &LinkMatrix) -> Result<(), String> {
         self.refuse_tunnels(matrix)?;
         self.look_at_clocks()?;
+        let is_clear = matrix.touched().next().is_none();
+        if !is_clear && !self.has_pods {
+            self.learn_addresses()?;
+        }
         let at_ns = now_ns() + AGREED_AFTER.as_nanos() as u64;
         let answers = self.ask_all(|at| {
             let me = Endpoint::Node(NodeId(at as u8));
@@ -107,21 +184,19 @@ impl Network {
                 true => Link::default(),
                 false => *matrix.link(from, me),
             });
-            let peers =
-                matrix.endpoints().filter(|it| self.pods.is_some() && *it != Endpoint::Clients);
+            let peers = matrix.endpoints().filter(|it| self.has_pods && *it != Endpoint::Clients);
             let links = Links {
                 from: from.collect(),
                 to_clients: *matrix.link(me, Endpoint::Clients),
                 to: peers
                     .map(|to| if to == me { Link::default() } else { *matrix.link(me, to) })
                     .collect(),
-                addresses: self.pods.clone().unwrap_or_default(),
+                addresses: self.addresses.clone(),
             };
             let at_ns = at_ns.saturating_add_signed(self.ahead_ns[at].unwrap_or(0));
             Order::SetLinks { at_ns, links }
         });
         // All hosts are waited for, also when one has failed: the others have changed their links.
-        let is_clear = matrix.touched().next().is_none();
         // A lost host clears its links by itself.
         let matters = |(_, line): &(_, &Option<Arc<Line>>)| {
             !is_clear || line.iter().all(|it| it.lost().is_none())
@@ -161,7 +236,7 @@ impl Network {
                 let asked_ns = now_ns();
                 let there_ns = match line.ask(Order::Now) {
                     Ok(Answer::Now(there_ns)) => there_ns,
-                    Err(why) if self.pods.is_none() => return Err(why),
+                    Err(why) if !self.has_pods => return Err(why),
                     _ => continue,
                 };
                 let took_ns = now_ns() - asked_ns;
@@ -231,7 +306,7 @@ impl Network {
             if arrived >= expected as usize || Instant::now() >= deadline {
                 break;
             }
-            std::thread::sleep(if self.pods.is_some() { ASK_PODS_EVERY } else { ASK_EVERY });
+            std::thread::sleep(if self.has_pods { ASK_PODS_EVERY } else { ASK_EVERY });
         }
         self.count()?;
         let mut seen = Vec::new();

@@ -63,7 +63,7 @@ impl PodAgent {
             seed,
             grants,
             // Addresses come with the links, because they change.
-            nodes: vec![(Ipv4Addr::UNSPECIFIED, PROBE_PORT - 1); nodes],
+            nodes: vec![(Ipv4Addr::UNSPECIFIED.into(), PROBE_PORT - 1); nodes],
             clients: None,
             ssh_port: 0,
             never: Vec::new(),

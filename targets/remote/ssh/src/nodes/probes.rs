@@ -2,9 +2,10 @@
 
 use super::words::Arrival;
 use nix::time::{ClockId, clock_gettime};
+use socket2::{Domain, Socket, Type};
 use std::collections::BTreeSet;
 use std::io;
-use std::net::{Ipv4Addr, SocketAddr, UdpSocket};
+use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr, UdpSocket};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use targets_core::threads;
@@ -35,7 +36,7 @@ impl Probes {
     /// An end at this port; `clients` is the position of those whose address is not known before
     /// they are heard.
     pub(super) fn open(port: u16, me: u8, clients: u8) -> io::Result<Self> {
-        let socket = UdpSocket::bind((Ipv4Addr::UNSPECIFIED, port))?;
+        let socket = bind(port)?;
         let heard: Arc<Mutex<Heard>> = Arc::default();
         let (ear, weak) = (socket.try_clone()?, Arc::downgrade(&heard));
         ear.set_read_timeout(Some(Duration::from_millis(200)))?;
@@ -50,7 +51,7 @@ impl Probes {
                 let Some(probe) = probe else { continue };
                 let mut heard = lock(&heard);
                 if probe.from == clients && probe.number == 0 {
-                    heard.clients = Some(sender);
+                    heard.clients = Some((sender.ip().to_canonical(), sender.port()).into());
                 }
                 heard.take(&probe, now_ns);
             }
@@ -64,8 +65,7 @@ impl Probes {
         let mut sent = vec![0; to.len()];
         // A probe that a jammed link holds still counts against the buffer of its socket. So each
         // link has a new one, and no send waits: the agent could not clear the link meanwhile.
-        let fresh: Vec<_> =
-            to.iter().map(|_| UdpSocket::bind((Ipv4Addr::UNSPECIFIED, 0)).ok()).collect();
+        let fresh: Vec<_> = to.iter().map(|_| bind(0).ok()).collect();
         for number in 0..count {
             for (position, address) in to.iter().enumerate() {
                 let Some(address) = address else { continue };
@@ -109,6 +109,16 @@ impl Heard {
             self.arrivals.push(Arrival { from: probe.from, number: probe.number, took_ns });
         }
     }
+}
+
+/// A socket for both IP versions, or for IPv4 if the kernel has no other.
+fn bind(port: u16) -> io::Result<UdpSocket> {
+    let Ok(socket) = Socket::new(Domain::IPV6, Type::DGRAM, None) else {
+        return UdpSocket::bind((Ipv4Addr::UNSPECIFIED, port));
+    };
+    socket.set_only_v6(false)?;
+    socket.bind(&SocketAddr::from((Ipv6Addr::UNSPECIFIED, port)).into())?;
+    Ok(socket.into())
 }
 
 fn lock(heard: &Mutex<Heard>) -> MutexGuard<'_, Heard> {

@@ -71,6 +71,15 @@ impl Selector {
         }
     }
 
+    /// The ports of the host that lead to the service's container.
+    pub(super) fn published_ports(&self) -> Result<BTreeSet<u16>, DiscoveryError> {
+        let Self::Container(name) = self else { return Ok(BTreeSet::new()) };
+        let list = format!("docker container port {name}");
+        // Each line is like `2379/tcp -> 0.0.0.0:12379`.
+        let lines = run_script(&list).or_else(|_| run_script(&format!("{}{list}", sudo())))?;
+        Ok(lines.lines().filter_map(|line| line.rsplit(':').next()?.parse().ok()).collect())
+    }
+
     /// The service's processes, oldest first.
     pub(super) fn processes(&self) -> Result<Vec<i32>, DiscoveryError> {
         let stopped = |what: String| DiscoveryError::Stopped(what);

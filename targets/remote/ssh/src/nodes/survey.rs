@@ -48,7 +48,11 @@ pub(super) fn survey(
 ) -> Result<Survey, String> {
     let selector = Selector::parse(&service.running.process)?;
     let pids = selector.processes().map_err(|error| error.to_string())?;
-    let ports = if service.ports.is_empty() { ports_of(&pids)? } else { service.ports.clone() };
+    let mut ports = service.ports.clone();
+    if ports.is_empty() {
+        ports = ports_of(&pids)?;
+        ports.extend(selector.published_ports().map_err(|error| error.to_string())?);
+    }
     // A container has a table of its own.
     let mut sockets = discovery::sockets("self");
     sockets.extend(pids.first().map_or_default(|pid| discovery::sockets(&pid.to_string())));
@@ -71,7 +75,6 @@ pub(super) fn survey(
             .take(CONNECTIONS_MAX)
             .map(|it| (it.local.port(), it.remote))
             .collect(),
-        addresses: sockets.iter().map(|it| it.local.ip()).filter(|ip| !ip.is_loopback()).collect(),
         ports,
         restart: selector.restart(&service.running.restart).unwrap_or_default(),
         dependents: super::units::dependents(&selector, &pids)

@@ -1,16 +1,18 @@
 //! What a controller and a host say to each other: a line of JSON each.
 
+use super::crossings::{Owner, Port};
 use crate::{Grants, Host, Hosts, Running};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 use std::io::{self, Write};
-use std::net::{IpAddr, Ipv4Addr, SocketAddr};
+use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
 use targets_core::child_exits::ChildExit;
 use targets_core::environment::{Clock, LinkCounters, NodeEvent, ProcessSeen};
 use targets_core::links::{Link, NodeId};
 use targets_core::seed::Seed;
 use targets_linux::cluster::shell::PortCheck;
+use targets_linux::ip_packet::Flow;
 
 /// Signs of life of each side in the time of a lease.
 pub(super) const BEATS: u32 = 20;
@@ -99,6 +101,10 @@ pub(super) enum Order {
         links: Links,
     },
     CountLinks,
+    ListAddresses,
+    /// What has passed the cuts of links to this host.
+    TakePassedFlows,
+    FindOwners(Vec<Port>),
     /// Sends so many probes to everybody.
     Probe {
         round: u64,
@@ -140,12 +146,12 @@ pub(crate) struct Part {
     pub(super) seed: Seed,
     pub(super) grants: Grants,
     /// Where every node is.
-    pub(super) nodes: Vec<(Ipv4Addr, u16)>,
+    pub(super) nodes: Vec<(IpAddr, u16)>,
     /// Where the clients are, if they come straight to the host.
-    pub(super) clients: Option<Ipv4Addr>,
+    pub(super) clients: Option<IpAddr>,
     /// The port of the SSH server, whose packets always pass.
     pub(super) ssh_port: u16,
-    pub(super) never: Vec<Ipv4Addr>,
+    pub(super) never: Vec<IpAddr>,
     /// The service that is the node, if it was there before.
     pub(super) running: Option<Service>,
     /// By node, the ports of its service as they were before the run.
@@ -199,7 +205,7 @@ impl Host {
 }
 
 /// Where a host hears probes: beside its node.
-pub(super) fn ear_of(address: Ipv4Addr, port: u16) -> Option<SocketAddr> {
+pub(super) fn ear_of(address: IpAddr, port: u16) -> Option<SocketAddr> {
     Some((address, port.checked_add(1)?).into())
 }
 
@@ -243,11 +249,12 @@ impl Hosts {
 pub(super) struct Links {
     pub(super) from: Vec<Link>,
     pub(super) to_clients: Link,
-    /// Of a pod: its links to every node, and each node's addresses, the pod's own first.
+    /// Of a pod: its links to every node.
     #[serde(default)]
     pub(super) to: Vec<Link>,
+    /// The addresses of each node, beginning with that of its probes.
     #[serde(default)]
-    pub(super) addresses: Vec<Vec<Ipv4Addr>>,
+    pub(super) addresses: Vec<Vec<IpAddr>>,
 }
 
 /// What a host says.
@@ -276,6 +283,10 @@ pub(super) enum Answer {
     Remark(Option<String>),
     /// From everybody, by position, and to the clients.
     Counters(Vec<Counted>),
+    Addresses(Vec<IpAddr>),
+    /// Each with the position of its sender.
+    Flows(Vec<(usize, Flow)>),
+    Owners(Vec<Owner>),
     /// The node's data directory.
     Begun(String),
     Survey(Survey),
@@ -304,8 +315,7 @@ pub struct Survey {
     pub ports: Vec<u16>,
     /// The connections to those ports and to that of its node, as the local port and the other end.
     pub connections: Vec<(u16, SocketAddr)>,
-    /// The addresses of its host that those connections use.
-    pub addresses: BTreeSet<IpAddr>,
+
     /// The command that would start it after a kill.
     pub restart: String,
     /// The systemd units that a kill would stop too, until the service is back.

@@ -1,0 +1,114 @@
+//! Faults reach every transport and every clock of containers.
+
+use super::own::Image;
+use super::{require_compose, require_docker};
+use crate::support::conformance::{classes_of, describe, examine, paths};
+use crate::support::machine::{require_clocks, require_fuse, require_python};
+use crate::support::tribunal;
+use serde_json::{Value, json};
+use std::path::Path;
+
+const SERVICES: &str = "compose = 'compose.yml'\n[roles.x]\nport = 8080\n[roles.y]\nport = 8080\n\
+                        [roles.z]\nport = 8080";
+
+fn can_run() -> bool {
+    require_docker() && require_python() && require_clocks() && require_fuse()
+}
+
+/// Three services with a network for both IP versions. The run moves the subnets.
+fn project(image: &Image) -> Value {
+    let service = |name: &str| {
+        json!({
+            "image": image.name,
+            "command": [image.python, "/app/witness.py", name],
+            "volumes": [".:/app:ro", "/data"],
+        })
+    };
+    let subnets = json!([{ "subnet": "10.174.1.0/24" }, { "subnet": "fd74:1::/64" }]);
+    json!({
+        "services": { "x": service("x"), "y": service("y"), "z": service("z") },
+        "networks": { "default": { "enable_ipv6": true, "ipam": { "config": subnets } } },
+    })
+}
+
+fn write_project(directory: &Path, project: &Value) {
+    describe(directory, SERVICES);
+    std::fs::write(directory.join("compose.yml"), project.to_string()).expect("it can be written");
+}
+
+#[test]
+fn containers_experience_what_the_run_reports() {
+    if !can_run() {
+        return;
+    }
+    let (image, directory) = (Image::make("witness"), tempfile::tempdir().unwrap());
+    let Image { name, python } = &image;
+    let role = format!("[roles.n]\ncount = 3\nport = 8080\nstart = '{python} witness.py {{name}}'");
+    describe(directory.path(), &format!("image = '{name}'\n{role}"));
+    examine("docker", &paths(1, 1), &classes_of("docker"), |it| tribunal(directory.path(), it));
+}
+
+#[test]
+fn services_with_two_networks_and_published_ports_experience_what_the_run_reports() {
+    if !(can_run() && require_compose()) {
+        return;
+    }
+    let (image, directory) = (Image::make("services"), tempfile::tempdir().unwrap());
+    let mut project = project(&image);
+    project["networks"]["peers"] = json!({ "ipam": { "config": [{ "subnet": "10.174.2.0/24" }] } });
+    for (name, port) in [("x", 19001), ("y", 19002), ("z", 19003)] {
+        let (service, published) = (&mut project["services"][name], format!("10.174.1.1:{port}"));
+        service["networks"] = json!(["default", "peers"]);
+        service["ports"] = json!([format!("{published}:9000")]);
+        service["command"].as_array_mut().unwrap().push(published.into());
+    }
+    write_project(directory.path(), &project);
+    let paths = [paths(2, 1), vec!["TCP published".to_owned()]].concat();
+    examine("docker", &paths, &classes_of("docker"), |it| tribunal(directory.path(), it));
+}
+
+#[test]
+fn a_packet_that_is_routed_around_a_cut_makes_the_run_unknown() {
+    if !(can_run() && require_compose()) {
+        return;
+    }
+    let (image, directory) = (Image::make("detour"), tempfile::tempdir().unwrap());
+    // On a network that probes do not use, frames for x go to the gateway, which routes them back.
+    let detour = r#"
+import fcntl, socket, struct, sys, threading, time
+def heartbeats():
+    out = socket.socket(socket.AF_INET, socket.SOCK_DGRAM)
+    target = socket.gethostbyname("peer")
+    gateway = target.rsplit(".", 1)[0] + ".1"
+    out.sendto(b"", (gateway, 9))
+    time.sleep(0.5)
+    rows = map(str.split, open("/proc/net/arp"))
+    _, _, _, mac, _, device = next(it for it in rows if it[0] == gateway)
+    entry = struct.pack("H2x4s8xH6s8xi16x16s", socket.AF_INET, socket.inet_aton(target), 1,
+                        bytes.fromhex(mac.replace(":", "")), 6, device.encode())
+    fcntl.ioctl(out, 0x8955, entry)
+    while True:
+        out.sendto(b"alive", (target, 7946))
+        time.sleep(0.05)
+threading.Thread(target=heartbeats, daemon=True).start()
+exec(open("/app/witness.py").read())
+"#;
+    std::fs::write(directory.path().join("detour.py"), detour).unwrap();
+    let mut project = project(&image);
+    project["networks"]["peers"] = json!({});
+    project["services"]["x"]["networks"] =
+        json!({ "default": {}, "peers": { "aliases": ["peer"] } });
+    let service = &mut project["services"]["y"];
+    service["networks"] = json!(["default", "peers"]);
+    service["command"][1] = "/app/detour.py".into();
+    service["cap_add"] = json!(["NET_ADMIN"]);
+    service["depends_on"] = json!(["x"]);
+    service["sysctls"] = json!(["net.ipv4.conf.all.accept_redirects=0"]);
+    write_project(directory.path(), &project);
+    let script = format!(
+        "sleep 2; {0} do 'cut y from x'; sleep 1; {0} do heal",
+        env!("CARGO_BIN_EXE_tribunal")
+    );
+    let (code, text) = tribunal(directory.path(), &["exec", "--", "sh", "-c", &script]);
+    assert!(code == 2 && text.contains("y still reached x, by UDP from"), "{text}");
+}

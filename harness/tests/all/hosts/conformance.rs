@@ -1,0 +1,101 @@
+//! Faults reach every transport and every clock of nodes on hosts, and no other traffic.
+
+use super::{BRIDGE, CONTROLLER, HOSTS, Staging, ip, namespace, within};
+use crate::support::conformance::{classes_of, describe, examine, paths};
+use crate::support::machine::{require_clocks, require_python};
+use std::fs;
+use test_support::prerequisite::{Prerequisite, require};
+
+/// Hosts that also have IPv6, and a second network.
+fn set_up(inventory: &str) -> Option<Staging> {
+    let staging = (require_python() && require_clocks()).then(Staging::set_up)??;
+    let bridge = namespace(BRIDGE);
+    ip(&format!("-n {bridge} link add br1 up type bridge"));
+    for (number, name) in (1..).zip([CONTROLLER].into_iter().chain(HOSTS)) {
+        let host = namespace(name);
+        ip(&format!("-n {host} addr add fd98::{number}/64 dev eth0 nodad"));
+        ip(&format!("-n {bridge} link add w{number} type veth peer name eth1 netns {host}"));
+        ip(&format!("-n {bridge} link set w{number} master br1 up"));
+        ip(&format!("-n {host} addr add 10.99.0.{number}/24 brd + dev eth1"));
+        ip(&format!("-n {host} link set eth1 up"));
+    }
+    staging.write("hosts.toml", &format!("hosts = ['a', 'b', 'c']\n{inventory}\n"));
+    let (_, text) = staging.said("inventory hosts.toml");
+    let refusal = text.lines().find(|line| line.contains("links REFUSED"));
+    require(Prerequisite::PacketQueue, refusal.map(str::to_owned)).then_some(staging)
+}
+
+impl Staging {
+    fn run(&self, arguments: &[&str]) -> (i32, String) {
+        let output = self.tribunal(arguments).output().expect("it starts");
+        (output.status.code().expect("it exits by itself"), crate::your_system::said(&output))
+    }
+
+    fn start_witnesses(&mut self) {
+        let system = "[roles.n]\ncount = 3\nport = 8080\nruns = 'port:8080'\nrestart = 'true'";
+        describe(self.folder.path(), system);
+        for (number, host) in (1..).zip(HOSTS) {
+            self.start_server(host, &format!("python3 witness.py n-{number}"));
+            let connect = "python3 -c __import__('socket').create_connection(('::1',8080))";
+            let mut command = super::existing_service::on(host, connect);
+            let command = std::cell::RefCell::new(&mut command);
+            assert!(within(30, || command
+                .borrow_mut()
+                .output()
+                .is_ok_and(|it| it.status.success())));
+        }
+    }
+}
+
+#[test]
+fn nodes_on_hosts_experience_what_the_run_reports() {
+    let Some(staging) = set_up("faults = ['kill', 'pause', 'clock', 'links']") else { return };
+    let server = staging.folder.path().join("witness.py");
+    let start = format!("start = 'python3 {} {{name}}'", server.display());
+    describe(staging.folder.path(), &format!("[roles.n]\ncount = 3\nport = 8080\n{start}"));
+    let mut classes = classes_of("ssh");
+    // These hosts share a kernel. `power` has the tests with real reboots.
+    classes.retain(|class| *class != "power");
+    examine("ssh:hosts.toml", &paths(2, 1), &classes, |it| staging.run(it));
+}
+
+#[test]
+fn a_service_on_hosts_with_only_ipv6_is_partitioned() {
+    let Some(mut staging) = set_up("faults = ['links']") else { return };
+    for name in [CONTROLLER].into_iter().chain(HOSTS) {
+        ip(&format!("-4 -n {} addr flush scope global", namespace(name)));
+    }
+    for file in ["config", "known"].map(|it| staging.folder.path().join(it)) {
+        fs::write(&file, fs::read_to_string(&file).unwrap().replace("10.98.0.", "fd98::")).unwrap();
+    }
+    staging.start_witnesses();
+    examine("ssh:hosts.toml", &paths(0, 1), &["partition", "slow"], |it| staging.run(it));
+
+    staging.write("hosts.toml", "hosts = ['a', 'b', 'c']\nport = 7100\nfaults = ['links']");
+    let (code, text) =
+        staging.said("run raft --on ssh:hosts.toml -f partition-node --time 4s --rate 50");
+    assert_eq!(code, Some(0), "{text}");
+}
+
+#[test]
+fn traffic_that_is_not_granted_passes_and_makes_the_run_unknown() {
+    let Some(mut staging) = set_up("faults = ['links']") else { return };
+    staging.start_witnesses();
+    for (limit, path) in [("ports = [8080]", ":9000"), ("never-touch = ['fd98::3']", "[fd98::3]")] {
+        staging
+            .write("hosts.toml", &format!("hosts = ['a', 'b', 'c']\nfaults = ['links']\n{limit}"));
+        let examiner = ["python3", "examiner.py", env!("CARGO_BIN_EXE_tribunal")];
+        let script = format!(
+            "{} {} partition; true",
+            examiner.join(" "),
+            shlex::try_quote(&paths(2, 1).join(",")).unwrap()
+        );
+        let (code, text) =
+            staging.run(&["exec", "--on", "ssh:hosts.toml", "--", "sh", "-c", &script]);
+        let reason = text.lines().find(|line| line.starts_with("UNKNOWN")).unwrap_or_default();
+        assert!(
+            code == 2 && text.contains("arrived by mistake") && reason.contains(path),
+            "{text}"
+        );
+    }
+}
