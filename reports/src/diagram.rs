@@ -6,6 +6,8 @@ use std::f64::consts::TAU;
 
 const WIDTH: f64 = 320.0;
 const BOX_HEIGHT: f64 = 34.0;
+/// With more nodes, their boxes would overlap at the ends of an ellipse.
+const ELLIPSE_NODES_MAX: usize = 9;
 const NAME_CHARS_MAX: usize = 13;
 
 /// With more nodes, intact links would hide the cut ones.
@@ -88,7 +90,8 @@ impl Diagram {
     }
 }
 
-/// Centres on an ellipse, stretched to the full height.
+/// Centres on an ellipse, stretched to the full height. More nodes would overlap at its ends, so
+/// they stand on two arcs, in rows of equal height.
 fn layout(count: usize, height: f64) -> Vec<(i32, i32)> {
     let centre = |x: f64, y: f64| ((WIDTH / 2.0 + x * 105.0) as i32, y as i32);
     match count {
@@ -96,9 +99,18 @@ fn layout(count: usize, height: f64) -> Vec<(i32, i32)> {
         2 => return vec![centre(-0.9, height / 2.0), centre(0.9, height / 2.0)],
         _ => {}
     }
+    let (margin, room) = (BOX_HEIGHT / 2.0 + 4.0, height - BOX_HEIGHT - 8.0);
+    if count > ELLIPSE_NODES_MAX {
+        let rows = count.div_ceil(2);
+        let on_arc = |node: usize| {
+            let (side, row) = if node < rows { (1.0, node) } else { (-1.0, 2 * rows - 1 - node) };
+            let depth = row as f64 / (rows - 1) as f64;
+            centre(side * (0.55 + 0.45 * (depth * TAU / 2.0).sin()), margin + depth * room)
+        };
+        return (0..count).map(on_arc).collect();
+    }
     let angles = (0..count).map(|node| TAU * node as f64 / count as f64);
     let depth = angles.clone().map(|angle| 1.0 - angle.cos()).fold(0.0, f64::max);
-    let (margin, room) = (BOX_HEIGHT / 2.0 + 4.0, height - BOX_HEIGHT - 8.0);
     angles.map(|angle| centre(angle.sin(), margin + (1.0 - angle.cos()) / depth * room)).collect()
 }
 

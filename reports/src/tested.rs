@@ -162,14 +162,15 @@ pub(crate) fn summary(nodes: &[TestedNode]) -> Summary {
 
 /// `n1, n2 on alpha; n3 on beta`
 fn hosts(nodes: &[&TestedNode], names_nodes: bool) -> String {
-    let mut hosts: BTreeMap<&str, BTreeSet<&str>> = BTreeMap::new();
+    let mut hosts: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
     for node in nodes {
         let name = Some(node.name.as_str()).filter(|it| names_nodes && !it.is_empty());
-        hosts.entry(&node.host).or_default().extend(name);
+        let names = hosts.entry(&node.host).or_default();
+        names.extend(name.filter(|it| !names.contains(it)));
     }
-    let phrases = hosts.into_iter().map(|(host, names)| {
-        format!("{} on {host}", Vec::from_iter(names).join(", ")).trim_start().to_owned()
-    });
+    let phrases = hosts
+        .into_iter()
+        .map(|(host, names)| format!("{} on {host}", names.join(", ")).trim_start().to_owned());
     Vec::from_iter(phrases).join("; ")
 }
 

@@ -59,7 +59,10 @@ fn list(run: &Path) -> Vec<(String, String)> {
         let entries = entries.filter(|entry| entry.file_type().is_ok_and(|it| !it.is_symlink()));
         let mut names: Vec<_> =
             entries.filter_map(|it| it.file_name().into_string().ok()).collect();
-        names.sort();
+        // `n2` comes before `n10`.
+        names.sort_by_cached_key(|it| {
+            (it.replace(|c: char| c.is_ascii_digit(), ""), it.len(), it.clone())
+        });
         names
     };
     let nodes = names("nodes").into_iter().map(|it| (it.clone(), format!("nodes/{it}/stderr.log")));
