@@ -1,4 +1,4 @@
-//! A program in a container stays correct under clock skew, or the run states that limit.
+//! A program in a container stays correct under clock skew.
 
 use super::own::Image;
 use super::{require_compose, require_docker};
@@ -51,12 +51,8 @@ fn waits_until_an_absolute_time_follow_the_clock_of_a_container() {
     // By the real clock, the server's first sleep under this fault would outlast that wait.
     let skew = "clock-offset on all with offset 12s";
     let with_disk = format!("disk-slow on all for 100ms; {skew}");
-    for (system, faults) in [(&*of_image, skew), (of_service, &with_disk)] {
+    for (system, faults) in [(&*of_image, skew), (of_service, skew), (of_service, &with_disk)] {
         let (code, text) = run(system, faults);
         assert!(code == 0 && !text.contains(LIMIT), "{text}");
     }
-
-    // Without disk faults, a service starts as its file says, and so gets no filter.
-    let (code, text) = run(of_service, "clock-step on all with offset 600s");
-    assert!(code == 0 && text.contains(LIMIT), "{text}");
 }
