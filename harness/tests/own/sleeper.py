@@ -1,5 +1,6 @@
 """A register that waits until an absolute time before each response, as `time.sleep` does."""
 
+import threading
 import time
 from http.server import BaseHTTPRequestHandler, HTTPServer
 
@@ -22,4 +23,5 @@ class Handler(BaseHTTPRequestHandler):
         self.wfile.write(body)
 
 
+threading.Thread(target=time.sleep, args=[3600], daemon=True).start()
 HTTPServer(("0.0.0.0", 8080), Handler).serve_forever()

@@ -37,7 +37,10 @@ fn waits_until_an_absolute_time_follow_the_clock_of_a_container() {
     let run = |system: &str, fault: &str| {
         let file = format!("[system]\nname = 'sleeper'\n{system}{TABLES}");
         fs::write(directory.join("tribunal.toml"), file).unwrap();
-        let steps = format!("wait 1s; {fault}; wait 200ms; wait for recovery within 8s; end");
+        // The pause meets a thread in a long wait that follows the skewed clock.
+        let steps = format!(
+            "wait 1s; {fault}; wait 200ms; pause all; resume all; wait for recovery within 8s; end"
+        );
         tribunal(directory, &["run", "--scenario", &steps])
     };
     let compose = format!(

@@ -202,6 +202,16 @@ impl Process {
         Err(io::Error::other("it is continuously reading the clock"))
     }
 
+    /// Waits a limited time for every thread to have stopped or ended.
+    pub(super) fn wait_until_stopped(&self) {
+        let has_active_thread = || {
+            let threads = std::fs::read_dir(self.folder.join("task")).into_iter().flatten();
+            let mut states = threads.flatten().filter_map(|it| ProcessStat::read(&it.path()));
+            states.any(|it| !matches!(it.state, 'T' | 't' | 'Z'))
+        };
+        (0..LOOKS).take_while(|_| has_active_thread()).for_each(|_| std::thread::sleep(PAUSE));
+    }
+
     /// Whether somebody has stopped it already.
     fn stands(&self) -> bool {
         ProcessStat::read(&self.folder).is_some_and(|it| matches!(it.state, 'T' | 't'))

@@ -219,6 +219,19 @@ impl NodeClocks {
         )
     }
 
+    /// Calls `freeze` when no thread of the node waits for the warden. The kernel cannot freeze such
+    /// a thread, but it can freeze a stopped one, and the warden gives way to a stop.
+    pub fn without_held_waits<T>(&self, pid: i32, freeze: impl FnOnce() -> T) -> T {
+        if self.state().clocks().is_none() {
+            return freeze();
+        }
+        // If the processes cannot be stopped, `freeze` reports whether that matters.
+        let family = Process::new(pid).and_then(|node| node.family()).unwrap_or_default();
+        let _stopped = Vec::from_iter(family.iter().map(|it| it.stop_outside_of(&[])));
+        family.iter().for_each(Process::wait_until_stopped);
+        freeze()
+    }
+
     /// To be called after a container's clocks were set: its filter may have been refused.
     pub fn note_missing_warden(&self) {
         if !self.state().has_warden {

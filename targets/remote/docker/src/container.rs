@@ -409,7 +409,7 @@ impl Place for Container {
         while self.has_starting_exec() && Instant::now() < deadline {
             std::thread::sleep(EXEC_POLL);
         }
-        self.act("pause", "pause")?;
+        self.clocks.without_held_waits(self.pid, || self.act("pause", "pause"))?;
         self.wanted = Wanted::Stand;
         Ok(ProcessSeen::Stopped { pid: self.pid })
     }
