@@ -259,7 +259,7 @@ fn a_mistake_in_a_description_is_shown_where_it_stands() {
         ("time    =", "tiem   =", "did you mean \"time\"?"),
         ("http://{ip}", "ftp://{ip}", "expected http://... or https://..."),
         ("http://{ip}", "https://{ip}", "https needs ca"),
-        ("nodes = 3", "nodes = 30", "30"),
+        ("nodes = 3", "nodes = 40", "40"),
     ] {
         assert!(text.contains(right), "{right}");
         fs::write(&path, text.replacen(right, wrong, 1)).unwrap();

@@ -28,7 +28,7 @@ pub const OFFERS: &[Offer] = &[
     offer(Need::Links,   &["sim", "local", "docker", "ssh"], "namespaces"),
     offer(Need::Clock,   &["sim", "local", "docker", "ssh"], "seccomp"),
     offer(Need::Disk,    &["sim", "local", "docker"], "/dev/fuse"),
-    offer(Need::Pace,    &["sim", "docker"],          ""),
+    offer(Need::Pace,    &["sim", "local", "docker"], ""),
     offer(Need::Members, &["sim", "local", "docker", "ssh"], ""),
 ];
 
