@@ -164,7 +164,10 @@ mod tests {
         #[test]
         fn a_payload_is_the_end_of_any_packet(
             version in prop::sample::select(vec![0x45_u8, 0x4f, 0x40, 0x60]),
-            rest in prop::collection::vec(prop_oneof![any::<u8>(), Just(0), Just(TCP), Just(FRAGMENT)], 0..120),
+            rest in prop::collection::vec(
+                prop_oneof![any::<u8>(), Just(0), Just(TCP), Just(FRAGMENT)],
+                0..120,
+            ),
         ) {
             let bytes = [&[version], &rest[..]].concat();
             if let Some(packet) = IpPacket::parse(&bytes) {

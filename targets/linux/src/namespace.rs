@@ -11,8 +11,8 @@
 //! and leaves sockets behind; a socket belongs to the namespace in which it was opened, whoever
 //! uses it.
 //!
-//! There is no route out: endpoints see each other and nothing else. The IPv6 address of an endpoint
-//! ends with its IPv4 address, so that a system file can write it as `fd77::{ip}`.
+//! There is no route out: endpoints see each other and nothing else. The IPv6 address of an
+//! endpoint ends with its IPv4 address, so that a system file can write it as `fd77::{ip}`.
 
 use super::netlink::{Batch, FarEnd, LOOPBACK_INDEX, Mac, NearEnd, NetlinkError, NetlinkSocket};
 use super::probe::Socket;

@@ -261,7 +261,7 @@ impl Batch {
     /// Lets packets for a range of addresses leave through an interface.
     pub(crate) fn add_route(&mut self, object: String, index: i32, range: Ipv4Addr, prefix: u8) {
         self.request(object, libc::RTM_NEWROUTE, libc::NLM_F_CREATE | libc::NLM_F_EXCL, |b| {
-            // struct rtmsg: family, prefix lengths, type of service, table, origin, scope, type, flags
+            // struct rtmsg: family, prefix lengths, TOS, table, origin, scope, type, flags
             b.bytes.extend([libc::AF_INET as u8, prefix, 0, 0, libc::RT_TABLE_MAIN]);
             b.bytes.extend([
                 libc::RTPROT_STATIC,

@@ -219,8 +219,8 @@ impl NodeClocks {
         )
     }
 
-    /// Calls `freeze` when no thread of the node waits for the warden. The kernel cannot freeze such
-    /// a thread, but it can freeze a stopped one, and the warden gives way to a stop.
+    /// Calls `freeze` when no thread of the node waits for the warden. The kernel cannot freeze
+    /// such a thread, but it can freeze a stopped one, and the warden gives way to a stop.
     pub fn without_held_waits<T>(&self, pid: i32, freeze: impl FnOnce() -> T) -> T {
         if self.state().clocks().is_none() {
             return freeze();

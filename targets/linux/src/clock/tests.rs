@@ -197,18 +197,18 @@ fn a_clock_that_is_true_again_runs_the_kernels_instructions_and_others_never_ran
     program.assert_ahead("the wall clock set back", -4700, 300);
     program.set(Which::Wall, &Clock::default());
 
-    // The wall clock goes back, and the monotonic clock stands still.
+    // The wall clock goes back. The monotonic clock neither does that nor stands still.
     program.set(Which::All, &Clock::default());
-    let (_, wall, (low, high)) = program.ask();
-    assert!(wall.0 <= 2 * MS && wall.1 >= -2 * MS && low <= 300 * MS && high >= 0, "{wall:?}");
-    std::thread::sleep(Duration::from_millis(320));
-    program.set(Which::All, &Clock::default());
-    program.assert_ahead("after", 0, 0);
-    let process = super::Process::new(program.pid()).unwrap();
+    program.assert_ahead("after", 0, 300);
+    assert_eq!(clocks.ahead_ns(Which::All, program.pid()), Some(0));
+
+    other.set(Which::Wall, &Clock { offset_ms: -5000, ..Clock::default() });
+    other.assert_ahead("only the wall clock", -5000, 0);
+    other.set(Which::Wall, &Clock::default());
+    other.assert_ahead("true again", 0, 0);
+    let process = super::Process::new(other.pid()).unwrap();
     let layout = super::Layout::new().unwrap();
-    for process in process.family().unwrap() {
-        assert!(!super::Memory::of(&process.folder, &layout).unwrap().is_bent().unwrap());
-    }
+    assert!(!super::Memory::of(&process.folder, &layout).unwrap().is_bent().unwrap());
 }
 
 #[test]

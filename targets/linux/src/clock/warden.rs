@@ -211,7 +211,7 @@ impl Warden {
         self.store(call, place, &time).map(|()| 0)
     }
 
-    /// Answers a call of the `adjtimex` family that only reads. The kernel decides about the others.
+    /// Answers a call of the `adjtimex` family that only reads. Others go to the kernel.
     fn tell_timex(&self, call: &Call, place: u64, clocks: &Both) -> Option<i64> {
         let modes = timers::read(call.thread, place).map(u32::from_ne_bytes);
         let modes = modes.filter(|it| [0, libc::ADJ_OFFSET_SS_READ].contains(it))?;

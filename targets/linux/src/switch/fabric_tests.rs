@@ -20,6 +20,7 @@ const HEADERS_BYTES: usize = 10 + 14 + 20 + 8;
 
 fn packet(payload: &str) -> Vec<u8> {
     let mut bytes = vec![0; HEADERS_BYTES];
+    bytes[22..24].copy_from_slice(&crate::switch::packet::IPV4);
     bytes[24] = 0x45;
     bytes[33] = 17;
     bytes.extend(payload.as_bytes());

@@ -12,7 +12,7 @@
 //! because a link that changes its path can reorder packets, and only TCP hides that.
 
 use super::packet::{self, Ethernet, VNET_HEADER_BYTES};
-use super::tcp::{RST, SYN};
+use super::packet::{RST, SYN};
 use crate::filter::{self, Change, Table};
 use crate::ip_packet::{TCP, UDP};
 use crate::namespace::{PROBE_PORT, mac, port_index, port_name};

@@ -4,7 +4,6 @@
 //!   virtio_net_hdr 10 | Ethernet 14 | IPv4 or IPv6 | TCP or UDP | payload
 //! ```
 
-use super::tcp::{ACK, SYN};
 use crate::ip_packet::{IpPacket, TCP};
 use crate::namespace::mac;
 use crate::netlink::Mac;
@@ -17,6 +16,12 @@ pub(super) const IP_START: usize = VNET_HEADER_BYTES + 14;
 pub(super) const IPV4: [u8; 2] = [0x08, 0x00];
 pub(super) const IPV6: [u8; 2] = [0x86, 0xdd];
 pub(super) const ARP: [u8; 2] = [0x08, 0x06];
+/// The flags of TCP.
+pub(super) const FIN: u8 = 0x01;
+pub(super) const SYN: u8 = 0x02;
+pub(super) const RST: u8 = 0x04;
+pub(super) const PSH: u8 = 0x08;
+pub(super) const ACK: u8 = 0x10;
 /// Where a frame has the positions of its ends: in the last bytes of their Ethernet addresses.
 pub(super) const DESTINATION_OFFSET: usize = 5;
 pub(super) const SOURCE_OFFSET: usize = 11;

@@ -1,16 +1,11 @@
 //! Reads the TCP header of a packet, and makes packets that end its connection (RFC 9293).
 
-use super::packet::{self, IP_START, VNET_HEADER_BYTES};
+use super::packet::{self, ACK, FIN, IP_START, PSH, RST, SYN, VNET_HEADER_BYTES};
 use crate::ip_packet::{TCP, octets};
 use targets_core::connections::TcpSegment;
 
 /// Of IPv4 and of TCP, without options.
 const HEADER_BYTES: usize = 20;
-const FIN: u8 = 0x01;
-pub(super) const SYN: u8 = 0x02;
-pub(super) const RST: u8 = 0x04;
-const PSH: u8 = 0x08;
-pub(super) const ACK: u8 = 0x10;
 
 pub(super) struct TcpPacket<'a> {
     pub(super) segment: TcpSegment<'a>,

@@ -32,8 +32,8 @@ pub const CLOCKS_FLAG: &str = "--clocks";
 
 const CLOSED: &str = "closed";
 const HAS_CONTROLLER: &str = "has-controller";
-/// How often the gate looks for the disks, and how many times. The attempts are counted, because the
-/// controller may set its clocks meanwhile.
+/// How often the gate looks for the disks, and how many times. The attempts are counted, because
+/// the controller may set its clocks meanwhile.
 const LOOK_EVERY: Duration = Duration::from_millis(5);
 const LOOKS_MAX: u32 = 12_000;
 

@@ -85,8 +85,8 @@ impl Network {
         self.addresses = addresses;
     }
 
-    /// Asks the hosts for all their addresses, which a failover may have moved. One that several hosts
-    /// have, such as that of a container bridge, stands for none of them.
+    /// Asks the hosts for all their addresses, which a failover may have moved. One that several
+    /// hosts have, such as that of a container bridge, stands for none of them.
     fn learn_addresses(&mut self) -> Result<(), String> {
         let mut reported = self.addresses.clone();
         for (known, answer) in reported.iter_mut().zip(self.ask_all(|_| Order::ListAddresses)) {
