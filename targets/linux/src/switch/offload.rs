@@ -11,8 +11,7 @@
 //! still gets SYN and RST, which are events and prove that a link is in use. It also gets UDP,
 //! because a link that changes its path can reorder packets, and only TCP hides that.
 
-use super::packet::{self, Ethernet, VNET_HEADER_BYTES};
-use super::packet::{RST, SYN};
+use super::packet::{self, Ethernet, RST, SYN, VNET_HEADER_BYTES};
 use crate::filter::{self, Change, Table};
 use crate::ip_packet::{TCP, UDP};
 use crate::namespace::{PROBE_PORT, mac, port_index, port_name};
