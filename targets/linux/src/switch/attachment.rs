@@ -12,13 +12,13 @@ use std::sync::Arc;
 /// Who is where now.
 #[derive(Clone, Debug, Default)]
 pub struct Directory {
-    /// By position in the link matrix; nothing for an endpoint that is away.
+    /// By position in the link matrix; nothing for an endpoint that has not started yet.
     pub endpoints: Vec<Option<Arc<Attachment>>>,
     /// The bridge ports of other containers, which no fault touches.
     pub other_ports: Vec<i32>,
 }
 
-/// The ways to one running container.
+/// The ways to one container.
 #[derive(Debug)]
 pub struct Attachment {
     pub(super) cables: Vec<Cable>,
@@ -41,6 +41,13 @@ pub(super) struct Cable {
 }
 
 impl Attachment {
+    /// What remains while the container is away. This machine would answer on its published ports,
+    /// so they stay part of its links.
+    #[must_use]
+    pub fn without_cables(&self) -> Self {
+        Self { cables: Vec::new(), addresses: Vec::new(), published: self.published.clone() }
+    }
+
     /// Describes the container that has this network namespace.
     pub fn of(namespace: BorrowedFd<'_>, published: Vec<(u8, SocketAddr)>) -> io::Result<Self> {
         let (mut cables, mut addresses) = (Vec::new(), Vec::new());

@@ -264,7 +264,8 @@ fn contents(directory: &Directory, matrix: &LinkMatrix) -> Contents {
     }
     let ports = present(directory).flat_map(|(_, it)| &it.cables).map(|it| it.port);
     let ports = Vec::from_iter(ports);
-    if matrix.touched().any(|(from, to, _)| attachment(from).zip(attachment(to)).is_none()) {
+    let is_away = |end| attachment(end).is_none_or(|it| it.cables.is_empty());
+    if matrix.touched().any(|(from, to, _)| is_away(from) || is_away(to)) {
         contents.guarded.clone_from(&ports);
     }
     contents.known = [&ports[..], &directory.other_ports].concat();
@@ -304,9 +305,10 @@ mod tests {
         assert_eq!(both_here.requests, [11, 21, 31].map(|port| (port, TCP, published)));
         assert!(both_here.replies.is_empty() && both_here.guarded.is_empty());
 
-        directory.endpoints[1] = None;
+        directory.endpoints[1] = attached(&[], &[published]);
         let (guarded, known) = (vec![11, 21, 31, 13], vec![11, 21, 31, 13, 19]);
-        let expected = Contents { guarded, known, ..Contents::default() };
+        let expected =
+            Contents { guarded, known, requests: both_here.requests, ..Contents::default() };
         assert_eq!(contents(&directory, &matrix), expected);
     }
 }

@@ -144,7 +144,9 @@ impl Bridge {
 
     /// A node is away: its addresses are nobody's, or soon somebody else's.
     pub(crate) fn lose(&mut self, node: NodeId) {
-        self.directory.endpoints[usize::from(node.0)] = None;
+        if let Some(attachment) = &mut self.directory.endpoints[usize::from(node.0)] {
+            *attachment = Arc::new(attachment.without_cables());
+        }
     }
 
     /// Who is where.
