@@ -26,25 +26,67 @@ fn nodes_that_share_a_unix_socket_are_not_partitioned() {
     if !require_python_servers() {
         return;
     }
-    let directory = tempfile::tempdir().unwrap();
     let node = r#"
-import os, socket, sys, time
-link = socket.socket(socket.AF_UNIX)
-if sys.argv[1] == "n-1":
-    link.bind(os.path.abspath("link"))
+import os, socket, sys, threading, time
+name, kind, data = sys.argv[1:4]
+del sys.argv[2:]
+file = os.path.abspath(os.path.join(data if kind == "private" else ".", "link"))
+link = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM if kind == "lasting" else socket.SOCK_DGRAM)
+link.setblocking(kind == "lasting")
+def send():
+    while True:
+        try:
+            link.sendto(b"x", file)
+        except OSError:
+            pass
+        time.sleep(0.01)
+if name == "n-1":
+    link.bind(file)
+if kind != "lasting":
+    if name == ("n-1" if kind == "private" else "n-2"):
+        threading.Thread(target=send, daemon=True).start()
+elif name == "n-1":
     link.listen()
     link = link.accept()
-elif sys.argv[1] == "n-2":
-    while link.connect_ex("link"):
+elif name == "n-2":
+    while link.connect_ex(file):
         time.sleep(0.05)
 exec(open("witness.py").read())
 "#;
-    std::fs::write(directory.path().join("linked.py"), node).unwrap();
+    let program = env!("CARGO_BIN_EXE_tribunal");
+    let script = format!("{program} do 'isolate n-1' && sleep 1 && {program} do heal");
+    for (kind, is_shared) in [("lasting", true), ("datagram", true), ("private", false)] {
+        let directory = tempfile::tempdir().unwrap();
+        std::fs::write(directory.path().join("linked.py"), node).unwrap();
+        let start = format!("python3 linked.py {{name}} {kind} {{data}}");
+        describe(
+            directory.path(),
+            &format!("[roles.n]\ncount = 3\nport = 8080\nstart = '{start}'"),
+        );
+        let (code, text) = tribunal(directory.path(), &["exec", "--", "sh", "-c", &script]);
+        assert_eq!(text.contains("by the Unix socket"), is_shared, "{kind}: {text}");
+        assert!(code == 2 || !is_shared, "{kind}: {text}");
+    }
+}
+
+#[test]
+fn a_shell_with_job_control_never_sees_its_server_stopped() {
+    if !(require_python_servers() && require_clocks()) {
+        return;
+    }
+    let directory = tempfile::tempdir().unwrap();
+    let wrapper = "set -m\npython3 witness.py \"$1\" &\nfg %1\n";
+    std::fs::write(directory.path().join("wrapper.sh"), wrapper).unwrap();
     describe(
         directory.path(),
-        "[roles.n]\ncount = 3\nport = 8080\nstart = 'python3 linked.py {name}'",
+        "[roles.n]\ncount = 1\nport = 8080\nstart = 'bash wrapper.sh {name}'",
     );
-    let script = format!("{0} do 'isolate n-1' && {0} do heal", env!("CARGO_BIN_EXE_tribunal"));
+    let script = format!(
+        "set -e; for round in 1 2 3 4 5 6; do for step in 'pause all' \
+         'slow-cpu-node on all with delay 10ms' 'clock-offset on all with offset 1s'; do \
+         {0} do \"$step\"; {0} do heal; done; done",
+        env!("CARGO_BIN_EXE_tribunal")
+    );
     let (code, text) = tribunal(directory.path(), &["exec", "--", "sh", "-c", &script]);
-    assert!(code == 2 && text.contains("by the Unix socket"), "{text}");
+    assert_eq!(code, 0, "{text}");
 }

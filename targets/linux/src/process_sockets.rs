@@ -13,7 +13,11 @@ const LISTENING: &str = "0A";
 /// Its flags in `/proc/net/unix`.
 const UNIX_LISTENING: &str = "00010000";
 
-/// The state of a connected socket there.
+/// The type of a datagram socket there.
+const UNIX_DATAGRAM: &str = "0002";
+
+/// The states of a socket there.
+const UNIX_UNCONNECTED: &str = "01";
 const UNIX_CONNECTED: &str = "03";
 
 /// The inodes of some of the sockets that a process holds.
@@ -105,6 +109,20 @@ pub(crate) fn unix_connections_between(processes: &[Option<i32>]) -> Vec<(usize,
         connections.extend(foreign.map(|(caller, path)| (*caller, server, path.clone())));
     }
     connections
+}
+
+/// The files to which Unix sockets are bound in the network namespace of a process.
+pub(crate) fn socket_files(process: i32) -> BTreeSet<PathBuf> {
+    let table = fs::read_to_string(format!("/proc/{process}/net/unix")).unwrap_or_default();
+    let lines = table.lines().filter(|line| !is_accepted(line));
+    lines.filter_map(|line| Some(format!("/{}", line.split_once(" /")?.1).into())).collect()
+}
+
+/// Whether a line of `/proc/net/unix` is one end of a connection. A datagram socket is shown as
+/// connected once somebody has connected to it.
+fn is_accepted(line: &str) -> bool {
+    let mut fields = line.split_ascii_whitespace();
+    fields.nth(4) != Some(UNIX_DATAGRAM) && fields.next() != Some(UNIX_UNCONNECTED)
 }
 
 /// A socket that a server has accepted bears the path of its listener.

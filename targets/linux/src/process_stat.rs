@@ -1,9 +1,22 @@
 //! Reads `/proc/PID/stat`, as proc_pid_stat(5) describes it.
 
 use std::path::Path;
+use std::time::{Duration, Instant};
 
 /// The flag of a process that has forked and not executed, from the kernel's `sched.h`.
 const PF_FORKNOEXEC: u64 = 0x40;
+
+/// Waits a limited time until a process that was sent `SIGSTOP` no longer runs.
+///
+/// A shell with job control treats a job that stops as ended, and may then exit. So parents are
+/// stopped before their children, each followed by this call, and are continued after them.
+pub fn wait_for_stop(directory: &Path) {
+    let deadline = Instant::now() + Duration::from_secs(1);
+    let is_running = || ProcessStat::read(directory).is_some_and(|it| it.state == 'R');
+    while is_running() && Instant::now() < deadline {
+        std::thread::sleep(Duration::from_micros(50));
+    }
+}
 
 /// The state of a process or a thread. Its ids are those of the namespace of `/proc`.
 #[derive(Clone, Debug, PartialEq, Eq)]

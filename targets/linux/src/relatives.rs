@@ -3,6 +3,7 @@
 //! A server may be started by a script, have helpers, or go to the background. A fault has to hit
 //! all of them: those who share the node's session, and those who live in its network.
 
+use super::process_stat::wait_for_stop;
 use super::sys;
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::{Pid, getpid};
@@ -121,7 +122,12 @@ pub(crate) fn signal_all(
     // A process at a breakpoint looks stopped too, so each gets the signal at least once.
     let mut signalled = std::collections::BTreeSet::new();
     loop {
-        let left = relatives(proc, node, network).into_iter().filter(|seen| match signal {
+        let mut all = relatives(proc, node, network);
+        // See `wait_for_stop` for the order.
+        if signal == Signal::SIGCONT {
+            all.reverse();
+        }
+        let left = all.into_iter().filter(|seen| match signal {
             Signal::SIGSTOP => signalled.insert(seen.pid) || !seen.is_stopped(),
             Signal::SIGCONT => seen.is_stopped(),
             _ => true,
@@ -130,7 +136,9 @@ pub(crate) fn signal_all(
         for seen in left {
             done = false;
             // One that is gone already has obeyed.
-            let _ = kill(seen.pid, signal);
+            if kill(seen.pid, signal).is_ok() && signal == Signal::SIGSTOP {
+                wait_for_stop(&proc.join(seen.number.to_string()));
+            }
         }
         if done || Instant::now() > deadline {
             return done;

@@ -30,6 +30,16 @@ impl Drop for Stopped {
     }
 }
 
+/// Resumes children before their parents, for the reason in
+/// [`wait_for_stop`](crate::process_stat::wait_for_stop).
+pub(super) struct StoppedFamily(pub(super) Vec<Stopped>);
+
+impl Drop for StoppedFamily {
+    fn drop(&mut self) {
+        self.0.drain(..).rev().for_each(drop);
+    }
+}
+
 /// A process that can be seen.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Process {
@@ -43,6 +53,7 @@ struct Relation {
     number: i32,
     parent: i32,
     session: i32,
+    start_ticks: u64,
 }
 
 /// The signals that wait for a thread and that it does not block.
@@ -145,6 +156,8 @@ impl Process {
             .filter_map(|entry| relation(&entry.ok()?.path()))
             .filter(|other| other.number != root)
             .collect();
+        // Parents come first, also after the ids have wrapped around.
+        others.sort_by_key(|other| other.start_ticks);
         let folder = |number: i32| Path::new("/proc").join(number.to_string());
         let is_orphan = |other: &Relation| {
             Some(other.parent) == us && its != ours && network(&folder(other.number)) == its
@@ -248,6 +261,6 @@ fn numbers(folder: &Path) -> Vec<i32> {
 
 fn relation(folder: &Path) -> Option<Relation> {
     let number = folder.file_name()?.to_str()?.parse().ok()?;
-    let ProcessStat { parent, session, .. } = ProcessStat::read(folder)?;
-    Some(Relation { number, parent, session })
+    let ProcessStat { parent, session, start_ticks, .. } = ProcessStat::read(folder)?;
+    Some(Relation { number, parent, session, start_ticks })
 }

@@ -56,7 +56,7 @@ pub(crate) use syncs::SyncTarget;
 pub use syncs::may_have_missed_syncs;
 pub(crate) use warden::follow;
 
-use family::{Process, Stopped};
+use family::{Process, StoppedFamily};
 use memory::{Both, Layout, Memory};
 use nix::libc;
 use settings::Settings;
@@ -227,7 +227,8 @@ impl NodeClocks {
         }
         // If the processes cannot be stopped, `freeze` reports whether that matters.
         let family = Process::new(pid).and_then(|node| node.family()).unwrap_or_default();
-        let _stopped = Vec::from_iter(family.iter().map(|it| it.stop_outside_of(&[])));
+        let _stopped =
+            StoppedFamily(family.iter().filter_map(|it| it.stop_outside_of(&[]).ok()?).collect());
         family.iter().for_each(Process::wait_until_stopped);
         freeze()
     }
@@ -323,16 +324,16 @@ impl State {
 
     /// Stops all processes whose clocks are about to change. The processes share one timeline, so
     /// one that kept its old rate while the others were changed would see its monotonic clock jump.
-    fn stop_before_change(&self, family: &[Process], layout: &Layout) -> Vec<Stopped> {
+    fn stop_before_change(&self, family: &[Process], layout: &Layout) -> StoppedFamily {
         if !self.has_skew() {
-            return Vec::new();
+            return StoppedFamily(Vec::new());
         }
         // A process that cannot be stopped here is reported when its clocks are set.
         let stop = |process: &Process| {
             let memory = Memory::of(&process.folder, layout).ok()?;
             process.stop_outside_of(&[memory.clock_code()]).ok()?
         };
-        family.iter().filter_map(stop).collect()
+        StoppedFamily(family.iter().filter_map(stop).collect())
     }
 
     /// Gives one process the clocks that are asked for. What is asked begins when the process is

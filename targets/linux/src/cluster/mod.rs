@@ -10,6 +10,7 @@
 //!   members   requests that change who votes      names   host names of nodes
 //!   shell     commands on a node                  pace      nodes that a throttle slows down
 //!   power     what a power failure does to links, and shared_memory what it takes from memory
+//!   unix_sockets   traffic between nodes that no fault of links reaches
 //! ```
 //!
 //! Tear-down is `Drop`: nodes are killed, the switch stops, and the namespaces go with the last
@@ -30,6 +31,7 @@ mod shared_memory;
 pub mod shell;
 mod spec;
 mod throttle;
+mod unix_sockets;
 
 pub use crate::disk::recording_time_ns;
 pub use log::{LOG_GAP, stamped_log, without_stamp};
@@ -40,7 +42,6 @@ pub use spec::{ClusterError, ClusterSpec, NODES_MAX, NodeFile, NodeLocation, Nod
 use crate::child_watch::ChildWatch;
 use crate::clock::Which;
 use crate::nursery::{self, Nursery};
-use crate::process_sockets::unix_connections_between;
 use checkers_core::history::model::Exit;
 use checkers_core::sorting::SharedSort;
 use members::Asker;
@@ -189,6 +190,8 @@ pub struct RealCluster {
     network: Box<dyn Network>,
     /// What faults ask of the links.
     links: LinkMatrix,
+    /// The uses of socket files during cuts that nobody has asked for yet.
+    socket_crossings: Vec<Crossing>,
     /// The nodes that have no power.
     unplugged: BTreeSet<NodeId>,
     paces: BTreeMap<NodeId, pace::Pace>,
@@ -273,6 +276,7 @@ impl RealCluster {
         Self {
             networks: (0..nodes.len()).map(|node| namespaces.get(node).cloned()).collect(),
             links: LinkMatrix::clear(nodes.len() as u8),
+            socket_crossings: Vec::new(),
             unplugged: BTreeSet::new(),
             paces: BTreeMap::new(),
             nodes,
@@ -470,6 +474,7 @@ impl RealCluster {
 
     /// Looks after nodes that others can start and end, too.
     fn notice_others(&mut self) {
+        self.network.follow_addresses();
         for node in self.network.changed_by_others() {
             if self.nodes[usize::from(node.0)].look_after(&self.desk) {
                 // One that cannot be found has ended again, which is the next thing to be heard.
@@ -695,19 +700,14 @@ impl Environment for RealCluster {
 
     fn set_links(&mut self, matrix: &LinkMatrix) -> Result<(), EnvironmentError> {
         self.has_link_faults.store(matrix.touched().next().is_some(), Ordering::Relaxed);
+        self.watch_socket_files(matrix);
         self.links.clone_from(matrix);
         self.apply_links()
     }
 
     fn take_crossings(&mut self) -> Vec<Crossing> {
-        let processes = Vec::from_iter(self.nodes.iter().map(|it| it.local_process()));
         let mut crossings = self.network.take_crossings();
-        for (caller, server, file) in unix_connections_between(&processes) {
-            let [caller, server] = [caller, server].map(|it| Endpoint::at(it, processes.len()));
-            let path = format!("the Unix socket {}", file.display());
-            crossings.push(Crossing { from: caller, to: server, path: path.clone() });
-            crossings.push(Crossing { from: server, to: caller, path });
-        }
+        crossings.extend(self.take_unix_crossings());
         crossings.retain(|it| self.links.link(it.from, it.to).drop);
         crossings
     }

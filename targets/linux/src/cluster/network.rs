@@ -72,6 +72,9 @@ pub trait Network: std::fmt::Debug + Send {
         Ok(None)
     }
 
+    /// Called often, for networks whose nodes may gain addresses during a fault.
+    fn follow_addresses(&mut self) {}
+
     /// A node is down, and its address may be given to someone else.
     fn lose(&mut self, _node: NodeId) {}
 

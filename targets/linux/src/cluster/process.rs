@@ -212,6 +212,11 @@ pub trait Place: std::fmt::Debug + Send {
         let _ = self.kill();
     }
 
+    /// The directory that stands for its own machine, if other nodes share its file system.
+    fn own_directory(&self) -> Option<PathBuf> {
+        None
+    }
+
     /// Its first process, if that runs on this machine.
     fn local_process(&self) -> Option<i32> {
         self.child().map(Pid::as_raw)
@@ -538,6 +543,10 @@ impl Place for Node {
         released.map_err(|error| self.failed("unmount the disk of", &error.to_string()))
     }
 
+    fn own_directory(&self) -> Option<PathBuf> {
+        self.folder.canonicalize().ok()
+    }
+
     fn pause(&mut self) -> Result<ProcessSeen, EnvironmentError> {
         match self.state {
             State::Paused(pid) => return Ok(ProcessSeen::Stopped { pid: pid.as_raw() }),
@@ -551,13 +560,15 @@ impl Place for Node {
     }
 
     fn resume(&mut self) -> Result<ProcessSeen, EnvironmentError> {
-        match self.state {
+        let pid = match self.state {
             State::Running(pid) => return Ok(ProcessSeen::Started { pid: pid.as_raw() }),
             State::Never | State::Gone => return Err(self.failed("resume", "it is not running")),
-            State::Paused(_) => {}
-        }
-        let pid = self.signal("resume", Signal::SIGCONT, WaitPidFlag::WCONTINUED)?;
-        self.with_relatives("resume", pid, Signal::SIGCONT)?;
+            State::Paused(pid) => pid,
+        };
+        // A script must not find its server stopped.
+        let relatives = self.with_relatives("resume", pid, Signal::SIGCONT);
+        self.signal("resume", Signal::SIGCONT, WaitPidFlag::WCONTINUED)?;
+        relatives?;
         self.state = State::Running(pid);
         Ok(ProcessSeen::Started { pid: pid.as_raw() })
     }

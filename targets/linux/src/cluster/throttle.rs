@@ -2,7 +2,7 @@
 //! limit of a control group this needs no privileges, and also delays a node that is mostly idle.
 
 use crate::clock::open_family;
-use crate::process_stat::ProcessStat;
+use crate::process_stat::{ProcessStat, wait_for_stop};
 use crate::sys::signal_process;
 use nix::sys::signal::Signal;
 use std::io;
@@ -82,7 +82,7 @@ impl Cycle {
     fn repeat(mut self) {
         let mut searched = Instant::now();
         loop {
-            self.signal(Signal::SIGSTOP);
+            self.stop_all();
             let stopped = Instant::now();
             // The search takes its time while the node does not run.
             if searched.elapsed() > SEARCH_EVERY {
@@ -90,7 +90,7 @@ impl Cycle {
                 searched = Instant::now();
             }
             let goes_on = self.keep_stopped(stopped);
-            self.signal(Signal::SIGCONT);
+            self.continue_all();
             if !goes_on || !self.wait((self.stop / STOPPED_PER_RUNNING).max(TURN_MIN)) {
                 return;
             }
@@ -125,10 +125,19 @@ impl Cycle {
         }
     }
 
-    fn signal(&self, signal: Signal) {
-        for (process, _) in &self.family {
-            // It fails only for a process that has ended.
-            let _ = signal_process(process.as_fd(), signal);
+    /// See [`wait_for_stop`] for the order. A signal fails only for a process that has ended.
+    fn stop_all(&self) {
+        for (position, (process, directory)) in self.family.iter().enumerate() {
+            let may_be_parent = position + 1 < self.family.len();
+            if signal_process(process.as_fd(), Signal::SIGSTOP).is_ok() && may_be_parent {
+                wait_for_stop(directory);
+            }
+        }
+    }
+
+    fn continue_all(&self) {
+        for (process, _) in self.family.iter().rev() {
+            let _ = signal_process(process.as_fd(), Signal::SIGCONT);
         }
     }
 

@@ -139,6 +139,11 @@ impl Network for nodes::Network {
         self.counters(from, to)
     }
 
+    fn follow_addresses(&mut self) {
+        // It is tried again, and a host that does not answer is reported as lost.
+        let _ = Self::follow_addresses(self);
+    }
+
     fn take_crossings(&mut self) -> Vec<Crossing> {
         Self::take_crossings(self)
     }

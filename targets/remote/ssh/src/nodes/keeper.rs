@@ -26,6 +26,7 @@ use std::process::{Child, ChildStdout, Command, Stdio};
 use std::time::{Duration, Instant};
 use targets_core::environment::Clock;
 use targets_linux::clock::{NodeClocks, Which};
+use targets_linux::process_stat::{ProcessStat, wait_for_stop};
 
 /// The end of a login kills what has just been started, so an undo is tried again.
 const TRIES: u32 = 3;
@@ -134,7 +135,13 @@ pub(super) fn restart(selector: &Selector, running: &Running) -> Result<(), Stri
 
 /// Signals processes; those of another user through `sudo`.
 pub(super) fn signal(pids: &[i32], signal: Signal) -> Result<(), String> {
-    for pid in pids {
+    // See `wait_for_stop` for the order.
+    let mut pids = pids.to_vec();
+    pids.sort_by_cached_key(|pid| ProcessStat::of(pid).map(|it| (it.start_ticks, *pid)));
+    if signal == Signal::SIGCONT {
+        pids.reverse();
+    }
+    for pid in &pids {
         match kill(Pid::from_raw(*pid), signal) {
             Err(Errno::EPERM) => {
                 // Rules for sudo name signals as people do.
@@ -146,6 +153,9 @@ pub(super) fn signal(pids: &[i32], signal: Signal) -> Result<(), String> {
             }
             Err(Errno::ESRCH) | Ok(()) => {}
             Err(errno) => return Err(errno.desc().to_owned()),
+        }
+        if signal == Signal::SIGSTOP {
+            wait_for_stop(format!("/proc/{pid}").as_ref());
         }
     }
     Ok(())

@@ -21,6 +21,9 @@ use targets_core::links::{Endpoint, Link, LinkMatrix, NodeId};
 /// Links change so long after all hosts have been told.
 const AGREED_AFTER: Duration = Duration::from_millis(60);
 
+/// How often hosts are asked for their addresses during a fault.
+const ADDRESSES_EVERY: Duration = Duration::from_millis(100);
+
 /// How often a host is asked for the time. The quickest answer is the best one.
 const LOOKS_AT_CLOCK: u32 = 7;
 
@@ -41,6 +44,8 @@ pub struct Network {
     has_pods: bool,
     /// The addresses of each node, beginning with the one at which the run reaches it.
     addresses: Vec<Vec<IpAddr>>,
+    /// The links while any has a fault, and when the hosts were last asked for their addresses.
+    faulty_links: Option<(LinkMatrix, Instant)>,
     /// Where each host hears probes; nothing where clients come by a tunnel.
     ears: Vec<Option<SocketAddr>>,
     probes: Probes,
@@ -67,6 +72,7 @@ impl Network {
             lines: vec![None; nodes],
             has_pods: true,
             addresses: Vec::new(),
+            faulty_links: None,
             ears: vec![None; nodes],
             probes: Probes::open(0, nodes as u8, nodes as u8)?,
             round: 0,
@@ -102,6 +108,22 @@ impl Network {
             known.extend(all[1..].iter().filter(has_one_host));
         }
         Ok(())
+    }
+
+    /// Extends the current faults to the addresses that hosts have gained since they began.
+    pub(crate) fn follow_addresses(&mut self) -> Result<(), String> {
+        let is_due = |(_, asked): &&mut (_, Instant)| asked.elapsed() >= ADDRESSES_EVERY;
+        let Some((matrix, asked)) = self.faulty_links.as_mut().filter(is_due) else {
+            return Ok(());
+        };
+        *asked = Instant::now();
+        let (matrix, before) = (matrix.clone(), self.addresses.clone());
+        self.learn_addresses()?;
+        if self.addresses == before {
+            return Ok(());
+        }
+        // The next call then finds the same change.
+        self.set(&matrix).inspect_err(|_| self.addresses = before)
     }
 
     /// See [`super::crossings`]. A host that does not answer is reported as lost.
@@ -174,7 +196,9 @@ impl Network {
         self.refuse_tunnels(matrix)?;
         self.look_at_clocks()?;
         let is_clear = matrix.touched().next().is_none();
+        self.faulty_links = None;
         if !is_clear && !self.has_pods {
+            self.faulty_links = Some((matrix.clone(), Instant::now()));
             self.learn_addresses()?;
         }
         let at_ns = now_ns() + AGREED_AFTER.as_nanos() as u64;
