@@ -39,7 +39,8 @@ fn waits_until_an_absolute_time_follow_the_clock_of_a_container() {
         fs::write(directory.join("tribunal.toml"), file).unwrap();
         // The pause meets a thread in a long wait that follows the skewed clock.
         let steps = format!(
-            "wait 1s; {fault}; wait 200ms; pause all; resume all; wait for recovery within 8s; end"
+            "wait 1s; {fault}; wait 200ms; pause all for 200ms; wait 1s; \
+             wait for recovery within 8s; end"
         );
         tribunal(directory, &["run", "--scenario", &steps])
     };

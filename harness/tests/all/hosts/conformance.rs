@@ -106,14 +106,22 @@ fn an_address_that_a_host_gains_during_a_cut_is_cut() {
     staging.start_witnesses();
     let (program, isolated, peer) =
         (env!("CARGO_BIN_EXE_tribunal"), namespace(HOSTS[0]), namespace(HOSTS[1]));
-    let request = format!(
-        "ip netns exec {isolated} python3 -c \"import socket; \
-         socket.create_connection(('10.97.0.3', 8080), 2)\""
-    );
+    // The cut is confirmed by requests to the address that the peer has from the start.
     let script = format!(
-        "set -e; {program} do 'isolate n-1'; ip -n {isolated} addr add 10.97.0.2/24 dev eth0; \
-         ip -n {peer} addr add 10.97.0.3/24 dev eth0; sleep 3; if {request}; then exit 1; fi; \
-         {program} do heal; {request}; echo 'cut, then healed'"
+        r#"set -e
+reach() {{
+    ip netns exec {isolated} python3 -c "import socket; socket.create_connection(('$1', 8080), $2)"
+}}
+while :; do reach 10.98.0.3 0.2 || :; done 2>/dev/null &
+trap "kill $!" EXIT
+{program} do 'isolate n-1'
+ip -n {isolated} addr add 10.97.0.2/24 dev eth0
+ip -n {peer} addr add 10.97.0.3/24 dev eth0
+sleep 3
+if reach 10.97.0.3 2; then exit 1; fi
+{program} do heal
+reach 10.97.0.3 20
+echo 'cut, then healed'"#
     );
     let (_, text) = staging.run(&["exec", "--on", "ssh:hosts.toml", "--", "sh", "-c", &script]);
     assert!(text.contains("\ncut, then healed\n"), "{text}");
