@@ -1,7 +1,7 @@
 //! Keeps the result files of a running suite current, so that a suite that is killed leaves the
 //! results that it has found, and no others.
 
-use super::selection::Selection;
+use super::selection::{Selection, mark_as_not_run};
 use super::{artefacts, facts_of, print_result};
 use crate::stored_hunt;
 use harness_case::cli::SuiteArgs;
@@ -122,6 +122,20 @@ impl<'a> Journal<'a> {
         }
         artefacts::write(self.directory, &mut self.results)
     }
+}
+
+/// Marks the tests of an earlier suite as not run, for one that cannot start. Otherwise the old
+/// results would pass for its own. They stay in the trend.
+pub(super) fn withdraw_results(directory: &Path) -> Result<(), Failure> {
+    if artefacts::read(directory).is_err() {
+        return Ok(());
+    }
+    let _lock = artefacts::lock(directory)?;
+    let last = artefacts::read(directory)?;
+    let mut results = SuiteResults::from(last.facts.clone());
+    mark_as_not_run(&mut results.facts);
+    results.remember(last);
+    artefacts::write(directory, &mut results)
 }
 
 /// The images or programs that the run or the hunt with this report has tested.

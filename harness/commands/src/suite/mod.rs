@@ -23,6 +23,7 @@ use harness_case::suite::Test;
 use harness_config::exit::{Ending, Failure};
 use harness_config::terminal::activity::Activity;
 use harness_config::terminal::colour::{Tone, paint};
+use harness_config::terminal::output::tell;
 use harness_config::terminal::screen::{harmless, harmless_sentence, say};
 use harness_config::terminal::shell;
 use harness_run::executor;
@@ -38,7 +39,14 @@ use std::time::Instant;
 
 /// Runs a suite and writes its artefacts.
 pub(super) fn suite(args: &SuiteArgs, deny_warnings: bool) -> Result<Ending, Failure> {
-    let selection = selection::chosen(args)?;
+    let selection = selection::chosen(args).inspect_err(|_| {
+        // A repetition continues the earlier results, so they are its own.
+        if !args.rerun_failed
+            && let Err(failure) = journal::withdraw_results(&args.out)
+        {
+            tell(&format!("tribunal: earlier results remain: {failure}"));
+        }
+    })?;
     let interrupts = Interrupts::for_command()?;
     let _lock = artefacts::lock(&args.out)?;
     let mut journal = Journal::begin(args, &selection, deny_warnings)?;

@@ -85,12 +85,17 @@ fn of_this_commit(mut last: SuiteFacts) -> SuiteFacts {
         && !origin::is_same_commit(earlier, &current)
     {
         tell(&format!("tribunal: the results of commit {} are not kept", harmless(earlier)));
-        for test in &mut last.tests {
-            test.outcome = Outcome::Skipped;
-            (test.verdict, test.why, test.report) = (None, None, None);
-        }
+        mark_as_not_run(&mut last);
     }
     last
+}
+
+pub(super) fn mark_as_not_run(facts: &mut SuiteFacts) {
+    for test in &mut facts.tests {
+        test.outcome = Outcome::Skipped;
+        (test.verdict, test.why, test.report, test.seconds) = (None, None, None, 0.0);
+        test.retried.clear();
+    }
 }
 
 /// Of these tests the ones that the last suite could not show to be as expected. They keep their

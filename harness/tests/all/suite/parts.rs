@@ -152,3 +152,16 @@ fn a_running_suite_owns_its_directory_and_a_killed_one_leaves_only_its_own_resul
     assert!(suite(folder, &with_time("5s"), &["--rerun-failed"]).status.success());
     assert_eq!(outcomes(), [Outcome::Passed; 2]);
 }
+
+#[test]
+fn a_suite_that_cannot_start_leaves_no_earlier_result() {
+    let folder = tempfile::tempdir().unwrap();
+    let folder = folder.path();
+    for (text, filter) in [("[[test]\n", "kept"), (SUITE, "no-such-test")] {
+        assert!(suite(folder, SUITE, &["--filter", "kept"]).status.success());
+        assert!(!suite(folder, text, &["--filter", filter]).status.success());
+        let results = results(&folder.join("suite-results"));
+        assert!(results.tests.iter().all(|test| test.outcome == Outcome::Skipped));
+        assert_eq!(merge(folder, &["suite-results"], "merged"), Some(10));
+    }
+}
