@@ -5,7 +5,9 @@
 use crate::your_system::said;
 use std::process::Command;
 
-const SYSTEM: &str = r#"
+pub(crate) const MOCK: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/own/kubernetes.py");
+
+pub(crate) const SYSTEM: &str = r#"
 [system]
 name = "db"
 runs = "statefulset:db"
@@ -34,7 +36,7 @@ fn expect_of_command(
     let directory = tempfile::tempdir().unwrap();
     std::fs::write(directory.path().join("tribunal.toml"), system).unwrap();
     let output = Command::new("python3")
-        .args([concat!(env!("CARGO_MANIFEST_DIR"), "/tests/own/kubernetes.py"), features])
+        .args([MOCK, features])
         .arg(env!("CARGO_BIN_EXE_tribunal"))
         .args(arguments)
         .arg("--on=k8s:in-cluster/mock")

@@ -57,7 +57,7 @@ mod slow {
     mod hosts;
     mod init_like;
     mod known_findings;
-    mod kubernetes_mock;
+    pub(crate) mod kubernetes_mock;
     mod leader_faults;
     mod leads;
     mod libraries;

@@ -5,7 +5,7 @@
 use super::host_image::Checkout;
 use super::{docker, label_of, require_compose, require_docker};
 use crate::support::machine::{require_namespaces, require_root};
-use crate::support::{tribunal, words};
+use crate::support::words;
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use std::fs::{self, File};
@@ -70,6 +70,14 @@ impl Drop for SmallDisk<'_> {
     }
 }
 
+/// The program, with this directory as its home. A mock of `kubectl` may be there.
+fn tribunal_in(directory: &Path) -> Command {
+    let path = format!("{}:{}", directory.display(), std::env::var("PATH").unwrap());
+    let mut command = Command::new(env!("CARGO_BIN_EXE_tribunal"));
+    command.current_dir(directory).env("HOME", directory).env("PATH", path);
+    command
+}
+
 fn wait_until(run: &mut Child, condition: impl Fn() -> bool) {
     let began = Instant::now();
     while !condition() {
@@ -107,11 +115,11 @@ fn interrupt_in_every_way(directory: &Path, flags: &str, controller: Controller,
             Interruption::FullStore => (times[1], errors.try_clone().unwrap().into()),
             _ => (times[2], errors.try_clone().unwrap().into()),
         };
-        let mut command = Command::new(env!("CARGO_BIN_EXE_tribunal"));
+        let mut command = tribunal_in(directory);
         command.args(words(&format!(
             "run {flags} --faults none --rate 100 --settle 10ms --time {time}"
         )));
-        command.arg("--store").arg(&store).current_dir(directory).env("HOME", directory);
+        command.arg("--store").arg(&store);
         let mut run = command.stdin(Stdio::null()).stdout(output).stderr(errors).spawn().unwrap();
         drop(run.stdout.take());
         let pid = Pid::from_raw(run.id().cast_signed());
@@ -147,8 +155,8 @@ fn interrupt_in_every_way(directory: &Path, flags: &str, controller: Controller,
             );
         }
         if is_killed {
-            let (code, text) = tribunal(directory, &["heal", "--store", store.to_str().unwrap()]);
-            assert_eq!(code, 0, "{text}");
+            let heal = tribunal_in(directory).args(["heal", "--store"]).arg(&store).output();
+            assert!(heal.as_ref().unwrap().status.success(), "{heal:?}");
         }
     }
 }
@@ -191,6 +199,23 @@ fn on_hosts() {
             Controller::Command,
             REAL_TIMES,
         );
+    }
+}
+
+#[test]
+fn on_pods() {
+    if require_root() {
+        let directory = tempfile::tempdir().unwrap();
+        fs::write(directory.path().join("tribunal.toml"), crate::slow::kubernetes_mock::SYSTEM)
+            .unwrap();
+        // The mock serves until the input of its command closes.
+        let mut mock = Command::new("python3");
+        mock.args([crate::slow::kubernetes_mock::MOCK, "", "/bin/cat"]).current_dir(&directory);
+        let mut mock = mock.stdin(Stdio::piped()).spawn().unwrap();
+        wait_until(&mut mock, || directory.path().join("kubectl").exists());
+        let flags = "--on k8s:in-cluster/mock";
+        interrupt_in_every_way(directory.path(), flags, Controller::Command, REAL_TIMES);
+        assert!(mock.wait().unwrap().success());
     }
 }
 
