@@ -9,6 +9,7 @@ use harness_config::exit::Failure;
 use harness_config::system_file::excerpt_of_key;
 use harness_config::terminal::screen::harmless_sentence;
 use harness_config::terminal::shell;
+use harness_control::UP_COMMAND;
 use nemesis::catalogue::Entry;
 use nemesis::scenario::Scenario;
 use std::path::Path;
@@ -35,6 +36,7 @@ impl TestCase {
 
     /// Refuses a case that could change what it does not own. It sends nothing.
     pub fn admit(&self) -> Result<(), Failure> {
+        self.admit_test_command()?;
         let Some(config) = self.system.configuration.filter(|_| self.outlives_run()) else {
             return Ok(());
         };
@@ -74,6 +76,24 @@ impl TestCase {
             "{}\n\nthe cluster outlives the run, so nothing was sent to it; see docs/guides/staging.md",
             parts.join("\n\n")
         )))
+    }
+
+    /// Nothing is known about the command of `tribunal exec`, so the user has to mark it.
+    fn admit_test_command(&self) -> Result<(), Failure> {
+        let has_command = self.is_exec() && self.spec.command != UP_COMMAND;
+        match (has_command, self.spec.safe) {
+            (true, false) if self.outlives_run() => Err(Failure::Usage(
+                "the command may change data that the run does not own, and the cluster outlives \
+                 the run\nif it may: add --safe"
+                    .to_owned(),
+            )),
+            (false, true) => Err(Failure::Usage(
+                "--safe applies only to the command of tribunal exec; mark anything else with \
+                 safe = true in the system file"
+                    .to_owned(),
+            )),
+            _ => Ok(()),
+        }
     }
 
     /// Whether the run may call this operation of `[workload]`.

@@ -127,6 +127,7 @@ impl PartialSpec {
         self.events.take_if(|records| !*records);
         self.mark_values.take_if(|marks| !*marks);
         self.running_project.take_if(|uses| !*uses);
+        self.safe.take_if(|is_safe| !*is_safe);
         self.opening.take_if(|opens| !*opens);
         self.coverage.take_if(|records| !*records);
         self.restart_crashed.take_if(|restarts| !*restarts);
@@ -206,6 +207,7 @@ impl CaseSpec {
             ("time", millis(Some(self.time))),
             ("compose", each(self.compose.iter().map(|file| file.display()))),
             ("running-project", switch(self.running_project)),
+            ("safe", switch(self.safe)),
             ("nodes", vec![names.unwrap_or_else(|| self.nodes.to_string())]),
             ("clients", each([self.clients])),
             ("clients-per-node", switch(self.clients_per_node)),

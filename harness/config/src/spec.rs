@@ -129,6 +129,10 @@ settings! {
     #[arg(skip)]
     #[serde(skip_serializing_if = "Vec::is_empty")]
     command: Vec<String>,
+    /// Allow the command to run against a cluster that outlives the run, whatever it writes
+    #[arg(long, hide = true, help_heading = "Cluster")]
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    safe: bool,
     /// With this, the command may fail under the scenario, as in `tribunal exec --explore`.
     #[arg(skip)]
     #[serde(skip_serializing_if = "Option::is_none")]

@@ -9,10 +9,11 @@ use std::path::PathBuf;
 const EXPLORATION: &str = "Exploration";
 
 /// The settings of a run that also apply to a command, by their field names.
-pub const SETTINGS: [&str; 28] = [
+pub const SETTINGS: [&str; 29] = [
     "target",
     "compose",
     "running_project",
+    "safe",
     "on",
     "faults",
     "scenario",
@@ -95,6 +96,7 @@ pub(super) fn adjust_flags_of_up(command: clap::Command) -> clap::Command {
     adjust_flags(command).mut_args(|flag| match flag.get_id().as_str() {
         "time" => flag.help("How long the cluster is held at most [default: 24h]"),
         "faults" => flag.help("Random faults to inject while it is held [default: none]"),
+        "safe" => flag.hide(true),
         "json" => flag.help("Print the addresses as JSON, and end when standard input closes"),
         _ => flag,
     })
@@ -110,6 +112,7 @@ pub(super) fn adjust_flags(command: clap::Command) -> clap::Command {
             .hide_default_value(true)
             .help("Random faults to inject while the command runs [default: none]"),
         "settle" => flag.default_value("500ms"),
+        "safe" => flag.hide(false),
         name if name == "words" || SETTINGS.contains(&name) => flag,
         _ if flag.get_help_heading() == Some(EXPLORATION) => flag,
         _ => flag.hide(true),

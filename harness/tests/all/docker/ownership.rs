@@ -322,7 +322,7 @@ fn every_command_passes_the_gate_and_leaves_what_is_in_the_engine() {
         "run --dry-run",
         "run --workload all",
         "try",
-        "exec -- true",
+        "exec --safe -- true",
         "hunt --seeds 1 --time 20s --run-time 2s --faults pause",
         "suite",
         "inventory tribunal.toml",
@@ -339,6 +339,9 @@ fn every_command_passes_the_gate_and_leaves_what_is_in_the_engine() {
             let (code, text) = planted.run(&file, &words(command));
             assert!([0, 2].contains(&code), "{command}: {text}");
         }
+        let removal = ["exec", "--", "docker", "exec", &planted.container, "rm", "/tmp/orders"];
+        let (code, text) = planted.run(&file, &removal);
+        assert!(code == 64 && text.contains("add --safe"), "{text}");
         assert_eq!(planted.run(&file, &["run"]).0, 0);
         for command in ["replay latest", "shrink latest", "heal", "doctor --on docker"] {
             planted.run(&file, &words(command));

@@ -91,7 +91,7 @@ fn traffic_that_is_not_granted_passes_and_makes_the_run_unknown() {
             shlex::try_quote(&paths(2, 1).join(",")).unwrap()
         );
         let (code, text) =
-            staging.run(&["exec", "--on", "ssh:hosts.toml", "--", "sh", "-c", &script]);
+            staging.run(&["exec", "--safe", "--on", "ssh:hosts.toml", "--", "sh", "-c", &script]);
         let reason = text.lines().find(|line| line.starts_with("UNKNOWN")).unwrap_or_default();
         assert!(
             code == 2 && text.contains("arrived by mistake") && reason.contains(path),
@@ -123,6 +123,7 @@ if reach 10.97.0.3 2; then exit 1; fi
 reach 10.97.0.3 20
 echo 'cut, then healed'"#
     );
-    let (_, text) = staging.run(&["exec", "--on", "ssh:hosts.toml", "--", "sh", "-c", &script]);
+    let (_, text) =
+        staging.run(&["exec", "--safe", "--on", "ssh:hosts.toml", "--", "sh", "-c", &script]);
     assert!(text.contains("\ncut, then healed\n"), "{text}");
 }

@@ -312,7 +312,7 @@ fn a_test_command_gets_only_the_granted_faults() {
         ping 30; tribunal do 'pause any'
         if ping 1; then exit 1; fi"#;
     fs::write(staging.folder.path().join("test.sh"), script).expect("a file");
-    let exec = "exec redis.toml --on ssh:hosts.toml --";
+    let exec = "exec redis.toml --safe --on ssh:hosts.toml --";
     let (code, text) = staging.said(&format!("{exec} sh -ex test.sh"));
     assert!(code == Some(0) && text.contains("1 healed"), "{text}");
     let (code, text) = staging.said(&format!("{exec} tribunal do kill any"));

@@ -62,6 +62,7 @@ pub(crate) fn examine(
     let paths = paths.join(",");
     let exec = [
         "exec",
+        "--safe",
         "--on",
         on,
         "--",
