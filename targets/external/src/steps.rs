@@ -104,15 +104,28 @@ pub struct Step {
     /// Whether its node is stopped.
     #[serde(skip)]
     pub(super) is_offline: bool,
+    /// Whether its command runs beside the clients, and only names its node.
+    #[serde(skip)]
+    pub(super) is_on_controller: bool,
 }
 
-/// How the leader is found. One of `run`, `request`, `log` and `client` is set.
+impl Step {
+    /// Whether it needs a shell on its node.
+    pub(super) fn runs_on_node(&self) -> bool {
+        self.run.is_some() && !self.is_on_controller
+    }
+}
+
+/// How the leader is found. One of `run`, `program`, `request`, `log` and `client` is set.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 #[non_exhaustive]
 pub struct LeaderProbe {
     /// A command that succeeds on the leader.
     pub run: Option<Command>,
+    /// A command that runs on the controller for each node, and succeeds for the leader.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub program: Option<Command>,
     /// A request that succeeds on the leader.
     pub request: Option<String>,
     /// A text that the output or the body must contain as well.
@@ -131,9 +144,11 @@ pub struct LeaderProbe {
 impl LeaderProbe {
     /// The probe as a step, if it is a command or a request.
     pub(super) fn step(&self) -> Option<Step> {
-        let Self { run, request, contains, on, safe, .. } = self.clone();
+        let Self { run, program, request, contains, on, safe, .. } = self.clone();
+        let (is_on_controller, run) = (program.is_some(), run.or(program));
         let timeout = Some(Timeout(Duration::from_secs(2)));
-        let step = Step { run, request, contains, on, timeout, safe, ..Step::default() };
+        let step =
+            Step { run, request, contains, on, timeout, safe, is_on_controller, ..Step::default() };
         (step.run.is_some() || step.request.is_some()).then_some(step)
     }
 }

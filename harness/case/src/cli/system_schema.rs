@@ -180,6 +180,7 @@ impl Types {
         let Self { text, command, .. } = self;
         table(&[
             ("run", command, "A command that succeeds on the leader"),
+            ("program", command, "A command on the controller that succeeds for the leader"),
             ("request", text, "A request that succeeds on the leader"),
             ("contains", text, "Text that the output must contain"),
             ("safe", &self.switch, "Whether it may reach a cluster that outlives the run"),

@@ -227,7 +227,9 @@ impl SystemFile {
     /// Whether it has commands that run on nodes, beside those that start them.
     pub fn has_commands(&self) -> bool {
         let mut steps = self.steps();
-        !self.faults.is_empty() || self.membership.is_some() || steps.any(|step| step.run.is_some())
+        !self.faults.is_empty()
+            || self.membership.is_some()
+            || steps.any(|step| step.runs_on_node())
     }
 
     /// The ports that the requests of its steps name, as in `GET :8008/primary`.

@@ -115,7 +115,7 @@ impl SystemFile {
     /// nodes that they name.
     pub fn required_commands(&self) -> Vec<(Vec<String>, Option<String>)> {
         let is_required = |(path, step): &(Vec<String>, Step)| {
-            step.run.is_some() && path.get(1).is_none_or(|it| it != "version")
+            step.runs_on_node() && path.get(1).is_none_or(|it| it != "version")
         };
         let with_nodes = |(path, step): (Vec<String>, Step)| {
             let is_on_all =

@@ -324,7 +324,9 @@ impl<'a> Validation<'a> {
 
     fn check_leader(&self, probe: &LeaderProbe) -> Result<(), ConfigError> {
         match (probe.step(), &probe.log, &probe.client) {
-            (Some(step), None, None) => return self.check_step(&step),
+            (Some(step), None, None) if probe.run.is_none() || probe.program.is_none() => {
+                return self.check_step(&step);
+            }
             (None, Some(pattern), None) => {
                 regex::bytes::Regex::new(pattern)
                     .map_err(|error| format!("[leader] log: {error}"))?;
@@ -336,7 +338,11 @@ impl<'a> Validation<'a> {
                     return Err("[leader] client: this client type cannot detect the leader".into());
                 }
             }
-            _ => return Err("[leader] needs exactly one of run, request, log and client".into()),
+            _ => {
+                return Err(
+                    "[leader] needs exactly one of run, program, request, log and client".into()
+                );
+            }
         }
         self.check_selector(probe.on.as_deref())
     }

@@ -55,6 +55,8 @@ pub struct Operator {
     pub(super) book: AddressBook,
     pub(super) network: ClientsNetwork,
     shells: Vec<Option<Arc<dyn NodeShell>>>,
+    /// Nothing in a simulation, where the nodes have the programs of the controller.
+    controller: Option<Arc<dyn NodeShell>>,
     log: PathBuf,
     pub(super) members: Mutex<MemberState>,
     /// The contents of `{shared}`, if the nodes have copies.
@@ -66,7 +68,8 @@ impl Operator {
     /// An operator of a cluster whose nodes have been started. Commands are recorded in `log`.
     pub fn new(config: SystemConfig, cluster: &RealCluster, log: &Path) -> Self {
         let operator = Self::with_shells(config, cluster.address_book(), cluster.shells(), log);
-        Self { network: cluster.clients_network(), ..operator }
+        let network = cluster.clients_network();
+        Self { controller: Some(network.shell()), network, ..operator }
     }
 
     /// The same for a process that is in the clients' network already.
@@ -88,6 +91,7 @@ impl Operator {
             book,
             network,
             shells,
+            controller: None,
             log,
             members,
             shared_archive,
@@ -278,7 +282,7 @@ impl Operator {
     }
 
     fn addresses_and_data(&self, step: &Step, node: NodeId) -> (Vec<SocketAddr>, String) {
-        let nodes = if step.run.is_some() { self.addresses_at(node) } else { self.book.all() };
+        let nodes = if step.runs_on_node() { self.addresses_at(node) } else { self.book.all() };
         let shell = self.shells[usize::from(node.0)].as_ref();
         (nodes, shell.map_or_default(|shell| shell.data_directory()))
     }
@@ -323,7 +327,8 @@ impl Operator {
             }
             match (&step.run, &step.request) {
                 (Some(command), _) => {
-                    let shell = self.shells[me].as_ref().ok_or(NO_SHELL)?;
+                    let controller = self.controller.as_ref().filter(|_| step.is_on_controller);
+                    let shell = controller.or(self.shells[me].as_ref()).ok_or(NO_SHELL)?;
                     let command = &self.expand(command, seat, timeout)?;
                     let (result, printed) = match step.is_offline {
                         true => shell.run_offline(command, cancelled),

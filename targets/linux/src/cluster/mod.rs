@@ -10,12 +10,14 @@
 //!   members   requests that change who votes      names   host names of nodes
 //!   shell     commands on a node                  pace      nodes that a throttle slows down
 //!   power     what a power failure does to links, and shared_memory what it takes from memory
+//!   clients_network   where clients and the commands of the controller run
 //!   unix_sockets   traffic between nodes that no fault of links reaches
 //! ```
 //!
 //! Tear-down is `Drop`: nodes are killed, the switch stops, and the namespaces go with the last
 //! descriptor. After `kill -9` of the controller the kernel does the same.
 
+mod clients_network;
 mod code;
 pub mod log;
 mod log_watch;
@@ -34,6 +36,7 @@ mod throttle;
 mod unix_sockets;
 
 pub use crate::disk::recording_time_ns;
+pub use clients_network::ClientsNetwork;
 pub use log::{LOG_GAP, stamped_log, without_stamp};
 pub use log_watch::LogWatch;
 pub use shell::{NodeCommand, NodeShell};
@@ -47,7 +50,6 @@ use checkers_core::sorting::SharedSort;
 use members::Asker;
 use names::NameFile;
 use network::Network;
-use nix::sched::{CloneFlags, setns};
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use output::NewsDesk;
@@ -233,41 +235,6 @@ const EVENT_LINE_BYTES_MAX: usize = 4096;
 
 /// The ends of a process that are crashes even while it shuts down.
 pub const FATAL_SIGNALS: &[&str] = &["signal 4", "signal 6", "signal 7", "signal 8", "signal 11"];
-
-/// The network in which clients live. Threads that enter it open their sockets there.
-#[derive(Clone, Debug)]
-pub struct ClientsNetwork(Option<Arc<OwnedFd>>, Option<NameFile>);
-
-impl ClientsNetwork {
-    /// The network that this process is in.
-    #[doc(hidden)]
-    pub const OWN: Self = Self(None, None);
-
-    /// Moves the calling thread there, for good. Sockets that it opened before stay where they are.
-    /// Without namespaces there is nowhere to go, and nothing happens.
-    ///
-    /// # Errors
-    /// What setns(2) says; not if the controller is enclosed.
-    pub fn enter(&self) -> std::io::Result<()> {
-        // Where mounts are refused, clients still reach nodes by their addresses.
-        let _ = self.1.as_ref().map(NameFile::mount);
-        match &self.0 {
-            Some(namespace) => Ok(setns(namespace, CloneFlags::CLONE_NEWNET)?),
-            None => Ok(()),
-        }
-    }
-
-    /// The same for a thread that starts a program, which then finds its own processes in `/proc`.
-    ///
-    /// # Errors
-    /// As of [`Self::enter`].
-    pub fn enter_for_program(&self) -> std::io::Result<()> {
-        if self.0.is_some() && std::process::id() == 1 {
-            nursery::mount_own_processes();
-        }
-        self.enter()
-    }
-}
 
 impl RealCluster {
     #[doc(hidden)]
