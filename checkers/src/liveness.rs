@@ -28,7 +28,7 @@ use checkers_core::stats;
 use checkers_core::verdict::{
     Evidence, EvidenceOp, Judgement, LeadersSeen, SilenceEvidence, Verdict,
 };
-use checkers_core::words::{quoted, seconds};
+use checkers_core::words::{quoted, seconds, shortened};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// How long a cluster may take to answer once nothing hinders it, for runs whose final reads try
@@ -293,7 +293,7 @@ impl Silence<'_> {
         let mut errors: Vec<(&str, u64)> = counts.into_iter().collect();
         errors.shared_sort_by_key(|(_, count)| std::cmp::Reverse(*count));
         errors.truncate(ERRORS_MAX);
-        errors.into_iter().map(|(e, count)| (quoted(e, TEXT_CHARS_MAX), count)).collect()
+        errors.into_iter().map(|(e, count)| (shortened(e, TEXT_CHARS_MAX), count)).collect()
     }
 
     fn error(&self, at: usize) -> Option<&str> {
@@ -337,7 +337,7 @@ impl Silence<'_> {
             outcome: outcome.as_str().to_owned(),
             invoke_ns: invoke.time_ns,
             complete_ns: complete.map(|index| events[index].time_ns),
-            note: self.error(at).map(|error| quoted(error, TEXT_CHARS_MAX)),
+            note: self.error(at).map(|error| shortened(error, TEXT_CHARS_MAX)),
         }
     }
 }

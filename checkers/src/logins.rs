@@ -9,7 +9,7 @@ use checkers_core::logins::server_reason;
 use checkers_core::reason::Reason;
 use checkers_core::service::Record;
 use checkers_core::verdict::{Judgement, Verdict};
-use checkers_core::words::quoted;
+use checkers_core::words::shortened;
 use std::collections::BTreeSet;
 
 const REASON_CHARS_MAX: usize = 250;
@@ -49,7 +49,7 @@ impl<'a> Rejection<'a> {
 
     /// The node and its reason, as a sentence.
     pub fn describe(&self) -> String {
-        let reason = quoted(self.reason, REASON_CHARS_MAX);
+        let reason = shortened(self.reason, REASON_CHARS_MAX);
         format!("{} rejected the client's credentials: {reason}", self.node)
     }
 }

@@ -17,7 +17,7 @@ use checkers_core::history::{Event, EventType, History, Symbol, Value};
 use checkers_core::reason::Reason;
 use checkers_core::timeline::{Span, Timeline, length, overlap};
 use checkers_core::verdict::{Evidence, Judgement, OrderEvidence, Verdict};
-use checkers_core::words::{quoted, seconds};
+use checkers_core::words::{seconds, shortened};
 use std::collections::BTreeMap;
 
 const SECOND_NS: u64 = 1_000_000_000;
@@ -158,7 +158,7 @@ impl Outage {
 
     fn last_error(&self, history: &History) -> String {
         let error = history.events()[self.last_completion].error;
-        quoted(error.map_or("no response", |error| history.text(error)), ERROR_CHARS_MAX)
+        shortened(error.map_or("no response", |error| history.text(error)), ERROR_CHARS_MAX)
     }
 }
 

@@ -3,7 +3,7 @@
 use crate::history::pairing::Operation;
 use crate::history::{History, Value};
 use crate::verdict::EvidenceOp;
-use crate::words::quoted;
+use crate::words::{quoted, shortened};
 
 /// A longer value is cut, in characters.
 const CHARS_MAX: usize = 160;
@@ -33,7 +33,7 @@ pub fn evidence_op(history: &History, op: Operation) -> EvidenceOp {
         outcome: complete.map_or("info", |event| event.kind.as_str()).to_owned(),
         invoke_ns: invoke.time_ns,
         complete_ns: complete.map(|event| event.time_ns),
-        note: error.map(|error| quoted(history.text(error), CHARS_MAX)),
+        note: error.map(|error| shortened(history.text(error), CHARS_MAX)),
     }
 }
 

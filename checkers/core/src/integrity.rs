@@ -7,7 +7,7 @@
 use crate::history::pairing::Operation;
 use crate::history::{Event, EventType, History, Value};
 use crate::verdict::{Evidence, EvidenceOp, Judgement, OrderEvidence, Verdict};
-use crate::words::quoted;
+use crate::words::{quoted, shortened};
 use std::collections::BTreeMap;
 
 /// Stored histories contain this prefix, so it must not change.
@@ -34,8 +34,7 @@ pub fn unreadable(body: &str) -> String {
     if body.is_empty() {
         return format!("{PREFIX}(empty)");
     }
-    let ellipsis = if body.chars().nth(BODY_CHARS_MAX).is_some() { "..." } else { "" };
-    format!("{PREFIX}{}{ellipsis}", quoted(body, BODY_CHARS_MAX))
+    format!("{PREFIX}{}", shortened(body, BODY_CHARS_MAX))
 }
 
 /// The error of an operation whose response a client program has found to be wrong.

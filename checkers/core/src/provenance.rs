@@ -6,7 +6,7 @@
 use crate::history::pairing::Operation;
 use crate::history::{Datum, EventType, History, Symbol, Value};
 use crate::verdict::{Evidence, OrderEvidence};
-use crate::words::quoted;
+use crate::words::{quoted, shortened};
 use rustc_hash::FxHashMap;
 
 /// The end of a sentence about a number that came back as text, or the reverse.
@@ -57,7 +57,7 @@ pub fn failed_in_words(history: &History, operation: Operation) -> String {
     let event = &history.events()[index];
     let f = quoted(history.text(event.f), ERROR_CHARS_MAX);
     let error = event.error.map_or_else(String::new, |error| {
-        format!(" ({})", quoted(history.text(error), ERROR_CHARS_MAX))
+        format!(" ({})", shortened(history.text(error), ERROR_CHARS_MAX))
     });
     format!(
         "event {index} records its {f} as failed{error}; an operation that timed out may have \

@@ -5,6 +5,12 @@ pub fn quoted(text: &str, chars_max: usize) -> String {
     text.chars().take(chars_max).flat_map(plain).collect()
 }
 
+/// The same with `...` after a cut, which lets masking find a secret that the cut has split.
+pub fn shortened(text: &str, chars_max: usize) -> String {
+    let ellipsis = if text.chars().nth(chars_max).is_some() { "..." } else { "" };
+    quoted(text, chars_max) + ellipsis
+}
+
 /// Control characters, including those that change the direction of the text after them.
 pub fn is_control(character: char) -> bool {
     character.is_control()

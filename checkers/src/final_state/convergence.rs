@@ -6,7 +6,7 @@ use checkers_core::evidence_ops::evidence_at;
 use checkers_core::history::History;
 use checkers_core::reason::Reason;
 use checkers_core::verdict::{Evidence, Judgement, OrderEvidence, Verdict};
-use checkers_core::words::{quoted, seconds};
+use checkers_core::words::{quoted, seconds, shortened};
 
 /// The most that is quoted of a name, a value or an error, in characters.
 const TEXT_CHARS_MAX: usize = 80;
@@ -91,7 +91,7 @@ impl FinalState {
         self.written().next()?;
         let missing = self.missing_nodes().into_iter().map(|node| {
             let error = self.nodes[node].last_error.map_or("not read", |error| history.text(error));
-            format!("{} ({})", self.name(node), quoted(error, TEXT_CHARS_MAX))
+            format!("{} ({})", self.name(node), shortened(error, TEXT_CHARS_MAX))
         });
         let missing = missing.collect::<Vec<_>>().join(", ");
         (!missing.is_empty())

@@ -32,7 +32,7 @@ use checkers_core::reason::Reason;
 use checkers_core::service::{Record, record_evidence};
 use checkers_core::timeline::Timeline;
 use checkers_core::verdict::{Evidence, EvidenceOp, Judgement, OrderEvidence, Verdict};
-use checkers_core::words::{quoted, seconds};
+use checkers_core::words::{quoted, seconds, shortened};
 use std::collections::BTreeSet;
 use std::time::Duration;
 
@@ -283,7 +283,7 @@ impl Expectation {
 
 pub(crate) fn describe_error(history: &History, error: Option<Symbol>) -> String {
     let error = error.map_or("no response", |error| history.text(error));
-    format!("the last error is \"{}\"", quoted(error, ERROR_CHARS_MAX))
+    format!("the last error is \"{}\"", shortened(error, ERROR_CHARS_MAX))
 }
 
 #[cfg(test)]

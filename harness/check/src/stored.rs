@@ -31,7 +31,7 @@ pub fn load(run: &RunDir, spend: impl FnOnce(usize) -> Spend) -> Result<StoredRu
     let loaded = history_file::load(&run.history()?, ReadAs::default())?;
     let damage = loaded.notes.into_iter().next();
     let mut history = loaded.reading.history;
-    let masked = "it cannot be checked again, because secrets were masked in its results";
+    let masked = "it cannot be checked again, because secrets were masked in its history";
     let masked = record.has_masked_values.then(|| masked.to_owned());
     if let Some(missing) = TestCase::missing_checkers(&record).or(masked) {
         let Some(judged) = stored_verdict(run, &history) else {

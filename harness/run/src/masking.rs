@@ -7,9 +7,10 @@
 
 use crate::verdict::judge::{HistoryVerdict, merged};
 use crate::verdict::quotations::mask_judgement;
-use checkers_core::history::{Datum, Event, EventType, History, Process, Symbols, Value};
+use checkers_core::history::{Datum, Event, EventType, History, Process, Symbol, Symbols, Value};
 use harness_case::TestCase;
 use std::borrow::Cow;
+use std::collections::{HashMap, HashSet};
 use targets_core::interfaces::Interface;
 use targets_core::secrets::{self, Parts};
 
@@ -17,6 +18,8 @@ use targets_core::secrets::{self, Parts};
 /// numbers that Tribunal has written.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct HistoryMask {
+    /// Whether it is a user's system, whose errors may quote anything.
+    masks_errors: bool,
     results: Option<Parts>,
     /// An argument may contain a part that was saved from a result.
     arguments: Option<Parts>,
@@ -32,13 +35,31 @@ impl HistoryMask {
             Interface::Commands | Interface::Ids => Some(Parts::Strings),
             _ => None,
         };
-        Self { results, arguments: results.filter(|_| saves) }
+        Self { masks_errors: true, results, arguments: results.filter(|_| saves) }
     }
 
     /// The event as it may be stored. A masked value is added to the symbols.
     pub(crate) fn apply(self, event: Event, symbols: &mut Symbols) -> Event {
         let masked = self.masked_value(&event, symbols);
-        Event { value: masked.map_or(event.value, |it| symbols.compact(&it)), ..event }
+        let value = masked.map_or(event.value, |it| symbols.compact(&it));
+        let masked_error = event.error.and_then(|it| self.masked_error(symbols.text(it)));
+        Event { value, error: masked_error.map(|it| symbols.intern(&it)).or(event.error), ..event }
+    }
+
+    /// Nothing if the error has no secret.
+    fn masked_error(self, error: &str) -> Option<String> {
+        match self.masks_errors.then(|| secrets::mask_error(error))? {
+            Cow::Owned(masked) => Some(masked),
+            Cow::Borrowed(_) => None,
+        }
+    }
+
+    /// The errors of a history that have a secret, each with its masked text.
+    fn masked_errors(self, history: &History) -> HashMap<Symbol, String> {
+        let events = if self.masks_errors { history.events() } else { &[] };
+        let errors = HashSet::<Symbol>::from_iter(events.iter().filter_map(|event| event.error));
+        let masked = |error| Some((error, self.masked_error(history.text(error))?));
+        errors.into_iter().filter_map(masked).collect()
     }
 
     /// Nothing if the value has no secret.
@@ -55,16 +76,21 @@ impl HistoryMask {
         secrets::mask_value(&mut value, parts).then(|| Datum::from_json(value))
     }
 
-    /// A copy whose symbols have no secret either; nothing if no value has one.
+    /// A copy whose symbols have no secret either; nothing if no value or error has one.
     pub(crate) fn history(self, history: &History) -> Option<History> {
         let masked = |event| self.masked_value(event, &history.symbols);
-        self.results.and_then(|_| history.events().iter().find_map(masked))?;
+        let errors = self.masked_errors(history);
+        if errors.is_empty() {
+            self.results.and_then(|_| history.events().iter().find_map(masked))?;
+        }
         let mut copy = History::new();
         for event in history.events() {
             let value = copy.compact(&masked(event).unwrap_or_else(|| history.datum(event.value)));
+            let error =
+                event.error.map(|it| errors.get(&it).map_or(history.text(it), String::as_str));
+            let error = error.map(|it| copy.symbols.intern(it));
             let mut intern = |symbol| copy.symbols.intern(history.text(symbol));
-            let [key, node, error] =
-                [event.key, event.node, event.error].map(|it| it.map(&mut intern));
+            let [key, node] = [event.key, event.node].map(|it| it.map(&mut intern));
             let f = intern(event.f);
             copy.push(Event { value, f, key, node, error, ..*event });
         }

@@ -88,7 +88,9 @@ fn remove(
                 clients[0].invoke(NodeId(node), &op).await
             {
                 if began.elapsed() > PATIENCE {
-                    return Err(RemovalError::Failed(why.into_owned()));
+                    return Err(RemovalError::Failed(
+                        targets_core::secrets::mask_error(&why).into_owned(),
+                    ));
                 }
                 node = (node + 1) % case.client_nodes();
                 tokio::time::sleep(Duration::from_millis(5)).await;

@@ -204,9 +204,8 @@ fn describe_status(status: u16, body: &str) -> String {
     if body.trim().is_empty() {
         return format!("answered {status}");
     }
-    let masked = secrets::mask_quoted(body);
-    let words = Vec::from_iter(masked.split_whitespace().take(QUOTED_CHARS_MAX));
-    format!("answered {status}: {:.QUOTED_CHARS_MAX$}", words.join(" "))
+    let line = Vec::from_iter(body.split_whitespace().take(QUOTED_CHARS_MAX)).join(" ");
+    format!("answered {status}: {}", secrets::shorten_error(&line, QUOTED_CHARS_MAX))
 }
 
 fn is_success(status: u16) -> bool {
@@ -358,7 +357,7 @@ pub fn told(interface: Interface, op: &Op, said: &Value) -> Answer {
 pub(super) fn program_outcome(interface: Interface, op: &Op, said: &Value, line: &str) -> Outcome {
     let error = || -> String {
         let error = said["error"].as_str().unwrap_or("the client program gave no error message");
-        secrets::mask_quoted(error).chars().take(ERROR_CHARS_MAX).collect()
+        secrets::shorten_error(error, ERROR_CHARS_MAX).into_owned()
     };
     match said["type"].as_str() {
         Some("ok") => success(interface, op, said.get("value"), line),
@@ -406,7 +405,7 @@ mod tests {
     #[test]
     fn an_unexpected_response_quotes_the_start_of_its_body() {
         assert_eq!(super::describe_status(503, " no\n  table\n"), "answered 503: no table");
-        assert_eq!(super::describe_status(500, &"é".repeat(999)).chars().count(), 214);
+        assert_eq!(super::describe_status(500, &"é".repeat(999)).chars().count(), 217);
         assert_eq!(super::describe_status(409, "taken"), "answered 409: taken");
     }
 

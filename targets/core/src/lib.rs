@@ -11,7 +11,7 @@
 //!   environment  the primitives that faults are built from; links; simulation; node_clock
 //!   events       what real nodes are seen to do, and the triggers that wait for it
 //!   persistence  what a power failure can leave of a node's files
-//!   secrets      finds and masks secrets in what a system says; masking_client
+//!   secrets      finds and masks secrets in what a system says
 //!   node_names   the names that a user gave to nodes; user_input: durations, mistyped names
 //!   sim          the driver that steps a protocol in virtual time
 //!   seed         one seed per run, one named stream per component
@@ -35,7 +35,6 @@ pub mod interfaces;
 pub mod kv_client;
 pub mod links;
 pub mod markers;
-pub mod masking_client;
 pub mod member_commands;
 pub mod node;
 pub mod node_clock;

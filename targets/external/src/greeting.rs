@@ -9,7 +9,7 @@ use targets_core::client::Client;
 use targets_core::interfaces::Interface;
 use targets_core::interfaces::topic::TopicRequest;
 use targets_core::links::NodeId;
-use targets_core::secrets::mask;
+use targets_core::secrets::{mask, mask_error};
 use targets_core::system::{ClientSeat, System};
 use targets_core::tap::Tap;
 
@@ -29,7 +29,7 @@ pub struct Silence {
     pub node: NodeId,
     /// The function that it was asked.
     pub f: &'static str,
-    /// The last error.
+    /// The last error, without secrets.
     pub why: String,
     /// Whether the client program could not be started.
     pub has_no_client: bool,
@@ -121,7 +121,7 @@ pub fn await_answers_to(
                 return Some(Silence {
                     node: *silent.first().filter(|_| !is_rejection(&why)).unwrap_or(&node),
                     f: op.f,
-                    why: why.into(),
+                    why: mask_error(&why).into_owned(),
                     has_no_client,
                 });
             }

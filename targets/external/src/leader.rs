@@ -22,6 +22,7 @@ use targets_clients::drivers::{Connection, LEADER};
 use targets_core::client::{AnyClient, Client};
 use targets_core::links::NodeId;
 use targets_core::protocol::Note;
+use targets_core::secrets::mask_error;
 use targets_core::threads;
 use targets_linux::cluster::{Announcer, LogWatch};
 
@@ -241,7 +242,7 @@ fn probe_with_client(
     repeat(shared, node, REQUEST_EVERY, || match runtime.block_on(client.invoke(node, &op)) {
         Outcome::Ok(Datum::Int(rank)) => (Answer::Leads { rank }, "it leads".to_owned()),
         Outcome::Ok(_) => (Answer::Follows, "it follows".to_owned()),
-        Outcome::Fail(why) | Outcome::Info(why) => (Answer::Silent, why.into_owned()),
+        Outcome::Fail(why) | Outcome::Info(why) => (Answer::Silent, mask_error(&why).into_owned()),
     });
     // Some clients close their connections through the runtime.
     let _context = runtime.enter();

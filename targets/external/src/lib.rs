@@ -81,7 +81,6 @@ use targets_core::address_book::AddressBook;
 use targets_core::client::AnyClient;
 use targets_core::interfaces::Interface;
 use targets_core::markers::MarkingClient;
-use targets_core::masking_client::MaskingClient;
 use targets_core::node::{NodeConfig, NodeError};
 use targets_core::node_settings::{NodeSettings, SETTINGS_VARIABLE};
 use targets_core::remote_client::Language;
@@ -505,7 +504,7 @@ impl System for ExternalSystem {
         let mark = |client| {
             if self.0.marks_values { Box::new(MarkingClient(client)) as AnyClient } else { client }
         };
-        Ok(clients.into_iter().map(mark).map(MaskingClient::wrap).collect())
+        Ok(clients.into_iter().map(mark).collect())
     }
 }
 

@@ -9,7 +9,7 @@ use std::time::Duration;
 use targets_clients::drivers::VERSION;
 use targets_core::client::{AnyClient, Client};
 use targets_core::links::NodeId;
-use targets_core::secrets::mask;
+use targets_core::secrets::{mask, mask_error};
 
 const CHARS_MAX: usize = 200;
 
@@ -75,7 +75,7 @@ fn ask_client(mut client: AnyClient, node: NodeId) -> Result<String, String> {
     match runtime.map_err(|error| error.to_string())?.block_on(request) {
         Outcome::Ok(Datum::Json(text)) => Ok(text.as_str().unwrap_or_default().to_owned()),
         Outcome::Ok(_) => Err("the answer was not text".to_owned()),
-        Outcome::Fail(why) | Outcome::Info(why) => Err(why.into_owned()),
+        Outcome::Fail(why) | Outcome::Info(why) => Err(mask_error(&why).into_owned()),
     }
 }
 

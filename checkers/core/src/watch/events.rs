@@ -117,7 +117,7 @@ pub(super) fn why_incomplete(
         let error = if error.is_empty() {
             String::new()
         } else {
-            format!(" ({})", crate::words::quoted(error, 200))
+            format!(" ({})", crate::words::shortened(error, 200))
         };
         return Some((
             reason,

@@ -398,6 +398,7 @@ impl<'a> Talk<'a> {
             Outcome::Fail(why) => ("failed", why),
             Outcome::Info(why) => ("has an unknown outcome", why),
         };
+        let why = &*targets_core::secrets::mask_error(why);
         say(&format!("    {} {word}: {}", op.f, harmless_sentence(why)));
         let heard = said.last().map(|(_, heard)| heard.as_str());
         let of_workload =

@@ -75,19 +75,20 @@ impl Retries {
         };
         let mut attempt = Attempt::default();
         (attempt.operation, attempt.node) = (open.operation, node.to_string());
-        (attempt.outcome, attempt.error) = (kind.as_str().to_owned(), error);
+        attempt.outcome = kind.as_str().to_owned();
+        attempt.error =
+            error.as_deref().map(|it| targets_core::secrets::mask_error(it).into_owned());
         // A stop cuts a pause short.
         (attempt.start_ns, attempt.end_ns) = (open.since_ns.min(now_ns), now_ns);
         // A retry that succeeds must not hide a damaged response from the integrity check.
-        let is_damaged =
-            attempt.error.as_deref().is_some_and(checkers_core::integrity::is_unreadable);
+        let is_damaged = error.as_deref().is_some_and(checkers_core::integrity::is_unreadable);
         let backoff = FIRST_PAUSE.saturating_mul(4_u32.saturating_pow(open.retried.into()));
-        let asked = attempt.error.as_deref().and_then(retry_after).unwrap_or_default();
+        let asked = error.as_deref().and_then(retry_after).unwrap_or_default();
         let pause =
             if self.retries_at_once { Duration::ZERO } else { backoff.min(PAUSE_MAX).max(asked) };
         recorder.record(now_ns, &attempt);
         // Even if this attempt was refused, an earlier one may have taken effect.
-        *outcome = Outcome::Info(attempt.error?.into());
+        *outcome = Outcome::Info(error?.into());
         (open.retried < open.limit && !is_damaged && pause <= RETRY_AFTER_MAX).then(|| {
             let since_ns = now_ns + pause.as_nanos() as u64;
             self.open.insert(thread, Open { since_ns, retried: open.retried + 1, ..open });

@@ -137,7 +137,9 @@ impl<'a> RollCaller<'a> {
             let error = match outcome {
                 Outcome::Ok(_) => None,
                 Outcome::Fail(why) if accepts_refusals || is_missing_key(&why) => None,
-                Outcome::Fail(why) | Outcome::Info(why) => Some(why.into_owned()),
+                Outcome::Fail(why) | Outcome::Info(why) => {
+                    Some(targets_core::secrets::mask_error(&why).into_owned())
+                }
             };
             match error {
                 None => _ = result.serving.insert(node),

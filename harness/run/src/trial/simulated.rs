@@ -118,11 +118,12 @@ pub fn try_out_with(
 ) -> Result<Option<(Simulated, HistoryVerdict)>, Failure> {
     let recorder = Recorder::in_memory(case.spec.nodes);
     let mut silent = Progress::new(terminal::Progress::None);
-    let (simulated, _) = play_with_programs(case, recorder, inspection, stop, &mut silent)?;
+    let (mut simulated, _) = play_with_programs(case, recorder, inspection, stop, &mut silent)?;
     if simulated.recorded.interrupted {
         return Ok(None);
     }
-    let sentence = judge::judge_in_memory(case, &simulated.recorded.history);
+    let mut sentence = judge::judge_in_memory(case, &simulated.recorded.history);
+    masking::conceal(case, &mut simulated.recorded.history, &mut sentence);
     Ok(Some((simulated, sentence)))
 }
 

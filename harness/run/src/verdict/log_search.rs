@@ -96,12 +96,15 @@ impl LogSearch {
     /// To be called once the logs are complete.
     pub(crate) fn finish(self) -> io::Result<Vec<(NodeId, NodeOutput)>> {
         let mut outputs = Vec::new();
-        for (node, output, _) in &self.nodes {
+        for (node, output, watch) in &self.nodes {
             let mut output =
                 std::mem::take(&mut *output.lock().unwrap_or_else(PoisonError::into_inner));
+            if let Some(copy) = watch.take_copy() {
+                output.read(copy.as_bytes())?;
+            }
             let was_streamed = output.has_lines;
             output.end_stream();
-            // The log of an SSH host was not streamed, and a node may write a log itself.
+            // A node may write a log itself.
             for log in logs_of(&self.directory, *node) {
                 if !was_streamed || !log.ends_with("stderr.log") {
                     output.read(BufReader::new(File::open(log)?))?;
@@ -135,8 +138,8 @@ impl NodeOutput {
                     _ => FailureKind::Assertion,
                 });
                 report.is_from_kernel = true;
-                report.lines =
-                    vec![shorten(&format!("the child process {program} died of signal {signal}"))];
+                let line = format!("the child process {program} died of signal {signal}");
+                (report.lines, report.unmasked_lines) = (vec![shorten(&line)], vec![line]);
                 self.add_failure(Some(([Timestamp::from_microsecond(*unix_us).ok(); 2], report)));
             }
             // Python prints an assertion that ends its main thread like one that was handled.
@@ -196,7 +199,7 @@ impl NodeOutput {
             return self.top_level_errors.extend((report.is_top_level && has_room).then_some(time));
         }
         let (failures, lines) = (self.failures.entry(report.kind).or_default(), &report.lines);
-        let is_ignored = self.checks.ignores_report(lines);
+        let is_ignored = self.checks.ignores_report(&report.unmasked_lines);
         if report.kind >= Some(FailureKind::Assertion) && !report.is_from_kernel {
             let second_us = time.map(|it| it.as_second() * 1_000_000);
             *self.fatal_reports.entry((second_us, is_ignored)).or_default() += 1;

@@ -1,9 +1,10 @@
 //! Takes the secrets out of what a judgement quotes from its history.
 
-use checkers_core::history::{History, Value};
+use checkers_core::history::{History, Symbol, Value};
 use checkers_core::verdict::{Judgement, Verdict};
 use serde::Deserialize;
 use serde_json::Value as Json;
+use std::collections::HashSet;
 use targets_core::secrets::QuotationMask;
 
 /// Masks the sentences and the evidence of a judgement of this history. Its verdict stays.
@@ -19,7 +20,9 @@ pub(crate) fn mask_judgement(judgement: Judgement, history: &History) -> Judgeme
         Value::Interned(symbol) => Some(history.text(symbol)),
         _ => None,
     });
-    let mask = QuotationMask::new(quoted);
+    // A sentence may quote the error of an operation that its evidence does not list.
+    let errors = HashSet::<Symbol>::from_iter(history.events().iter().filter_map(|it| it.error));
+    let mask = QuotationMask::new(quoted.chain(errors.into_iter().map(|it| history.text(it))));
     let (mut json, mut verdict) = (serde_json::json!(judgement.verdict), judgement.verdict);
     let mut pointers = Vec::new();
     find_strings(&json, "", &mut pointers);

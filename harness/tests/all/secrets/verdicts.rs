@@ -20,7 +20,9 @@ class Handler(BaseHTTPRequestHandler):
             if is_broken and self.path == "/next": print("ALARM wrong total", flush=True)
             link = f"/more?page_token=after-{name if is_broken and total > 1000 else 'first'}"
             body = json.dumps({"link": link, "used": total > 1000} if self.path == "/link" else {"total": total}).encode()
-        self.send_response(200)
+            if self.path == "/take": body = b"never opened" if is_broken else b"sold out"
+            if self.path == "/next": print("thread 'main' panicked at src/main.rs:1:2:\nharmless", flush=True)
+        self.send_response(403 if self.path == "/take" else 200)
         self.send_header("Content-Length", len(body))
         self.end_headers()
         self.wfile.write(body)
@@ -44,10 +46,20 @@ totals = {it["result"]["total"] for it in map(json.loads, sys.stdin) if it["type
 print(json.dumps({"valid": 1001 in totals, "message": f"the first total is {min(totals)}"}))
 "#;
 
+const CHECKER_OF_ERRORS: &str = r#"
+import json, sys
+errors = {it["error"] for it in map(json.loads, sys.stdin) if it["f"] == "take" and it["type"] == "fail"}
+print(json.dumps({"valid": errors == {"answered 403: sold out"}, "message": str(errors)}))
+"#;
+
 const NEXT: &str = "operations.next = { send = 'POST /next', ok = { 200 = '{body}' } }\n";
 
 /// For each way to check: the number of nodes, and the rest of `[workload]`.
-const CHECKS: [(u8, &str); 4] = [
+const CHECKS: [(u8, &str); 5] = [
+    (
+        1,
+        "checker = 'python3 errors.py'\noperations.take = { send = 'POST /take', ok = 200, fail = 403 }",
+    ),
     (
         1,
         "model = 'python3 model.py'\noperations.get = { send = 'GET /get', ok = { 200 = '{body}' }, read-only = true }",
@@ -67,7 +79,12 @@ fn no_secret_changes_a_verdict_and_check_keeps_that_of_a_masked_run() {
     {
         let directory = tempfile::tempdir().unwrap();
         let directory = directory.path();
-        for (name, text) in [("server.py", SERVER), ("model.py", MODEL), ("checker.py", CHECKER)] {
+        for (name, text) in [
+            ("server.py", SERVER),
+            ("model.py", MODEL),
+            ("checker.py", CHECKER),
+            ("errors.py", CHECKER_OF_ERRORS),
+        ] {
             fs::write(directory.join(name), text).unwrap();
         }
         let run = |secrets: &[&str]| {
@@ -84,6 +101,7 @@ fn no_secret_changes_a_verdict_and_check_keeps_that_of_a_masked_run() {
             let flags =
                 "run --faults none --time 1s --rate 50 --settle 10ms --check converge-within=1s";
             let mut flags = crate::support::words(flags);
+            flags.push("--check=ignore-panic=harmless");
             flags.extend((nodes > 1).then_some("--set=across=none"));
             let (code, text) = tribunal_with_variables(directory, &flags, &variables);
             assert_eq!(code, expected, "{mode}, {workload}, with the secrets {secrets:?}: {text}");

@@ -12,8 +12,6 @@ use serde_json::{Map, Value, json};
 use std::collections::BTreeMap;
 use targets_core::interfaces::Interface;
 use targets_core::links::NodeId;
-use targets_core::masking_client::mask_outcome;
-use targets_core::secrets;
 use targets_core::system::SimulationSpec;
 use targets_tracer::servers::{Destination, LineProtocol, Lines};
 
@@ -99,7 +97,7 @@ impl LineProtocol for Maelstrom {
             Some(wrong) => unreadable(self.interface, &op, &wrong),
             None => self.words.outcome(&op, &asked, body),
         };
-        Some((client, mask_outcome(&secrets::registered().unwrap_or_default(), op.f, outcome)))
+        Some((client, outcome))
     }
 
     fn give_up(&mut self, client: u32, why: &'static str) -> Option<Outcome> {

@@ -4,7 +4,7 @@
 //! ```text
 //!   {env:NAME}, literals of [client], logins, variables --register--> the secrets of this process
 //!   streams of output -------> MaskingWriter ------> log files
-//!   errors ------------------> MaskingClient ------> history
+//!   errors ------------------> mask_error ---------> the stored history
 //!   results -----------------> mask_value ---------> the stored history
 //!   any other captured text -> mask ---------------> verdicts, findings and reports
 //!   files of nodes ----------> contains_secret ----> kept, or withheld
@@ -14,10 +14,11 @@
 //!
 //! The secrets belong to the process, as the environment that they come from does. Output is masked
 //! before it is written, so a run that is killed leaves no known value in its logs. Checks get
-//! results and log lines before they are masked, so that a secret changes no verdict.
+//! results, errors and log lines before they are masked, so that a secret changes no verdict.
 
 mod credentials;
 mod environment;
+mod errors;
 mod literals;
 mod pattern;
 mod placeholders;
@@ -25,6 +26,7 @@ mod values;
 
 pub use credentials::{mask_credentials, register_token, take_new_tokens};
 pub use environment::{inherited_secrets, register_inherited, secrets_in_variable};
+pub use errors::{mask_error, shorten_error};
 pub use literals::{secrets_in_address, secrets_in_field};
 pub use placeholders::{fill_placeholders, with_placeholders};
 pub use values::{Parts, QuotationMask, labelled, mask_value};
@@ -68,12 +70,16 @@ impl Registry {
     }
 }
 
-/// Masks the value of every variable that this text names as `{env:NAME}`, from now on.
-pub fn register_named_in(text: &str) {
+/// Masks the value of every variable that this text names as `{env:NAME}`, from now on. Returns
+/// these secrets.
+pub fn register_named_in(text: &str) -> Vec<String> {
     placeholders::register(variables_in(text));
     let values = Vec::from_iter(variables_in(text).filter_map(|name| std::env::var(name).ok()));
-    REGISTERED.add(values.iter().flat_map(|it| secrets_in_address(it)).chain(values.clone()));
+    let in_addresses = values.iter().flat_map(|it| secrets_in_address(it));
+    let secrets = Vec::from_iter(in_addresses.chain(values.clone()));
+    REGISTERED.add(secrets.clone());
     DECLARED.add(values);
+    secrets
 }
 
 /// Masks these values in the output of systems, from now on.
@@ -156,6 +162,9 @@ impl Secrets {
         let fields =
             documents.flat_map(Map::into_values).filter_map(|it| String::deserialize(it).ok());
         values.extend(Vec::from_iter(fields.filter(|it| it.len() >= WORD_BYTES_MIN)));
+        // An error quotes a body on one line.
+        let on_one_line = values.iter().map(|it| Vec::from_iter(it.split_whitespace()).join(" "));
+        values.extend(Vec::from_iter(on_one_line));
         values.sort();
         values.dedup();
         let mut patterns = Vec::new();
@@ -188,7 +197,14 @@ impl Secrets {
         })
     }
 
-    pub(super) fn mask_with_credentials<'a>(&self, text: &'a str, end: End) -> Cow<'a, str> {
+    /// Masks a text in which `...` and the end may each follow a part of a secret.
+    fn mask_shortened(&self, text: &str) -> String {
+        let whole = self.mask_with_credentials(text, End::Whole);
+        let pieces = whole.split("...").map(|it| self.mask_with_credentials(it, End::Cut));
+        Vec::from_iter(pieces).join("...")
+    }
+
+    fn mask_with_credentials<'a>(&self, text: &'a str, end: End) -> Cow<'a, str> {
         let masked = self.mask(text, end);
         match mask_credentials(&masked) {
             Cow::Owned(further) => Cow::Owned(further),

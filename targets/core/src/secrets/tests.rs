@@ -1,12 +1,9 @@
 //! Secrets in every encoding, split at every position.
 
-use super::{End, MaskingWriter, Secrets};
-use crate::masking_client::mask_outcome;
+use super::{End, MaskingWriter, Secrets, shorten_error};
 use base64::Engine;
 use base64::engine::general_purpose::{STANDARD, URL_SAFE_NO_PAD};
-use checkers_core::history::{Datum, Outcome};
 use checkers_core::integrity::unreadable;
-use serde_json::json;
 use std::io::Write;
 use std::sync::Arc;
 
@@ -103,19 +100,11 @@ fn very_short_values_are_no_secrets() {
 }
 
 #[test]
-fn outcomes_are_masked_without_changing_what_checkers_see() {
+fn an_error_keeps_its_label_and_loses_secrets_that_were_cut() {
     let secrets = secrets(&["append", "response", "80808080"]);
-    let error = |text: &str| Outcome::Info(text.to_owned().into());
-    let masked = mask_outcome(&secrets, "write", error("500: append or 808080"));
-    assert_eq!(masked, error("500: *** or ***"));
-    let masked = mask_outcome(&secrets, "read", error(&unreadable("no response")));
-    assert_eq!(masked, error(&unreadable("no ***")));
-
-    let ok = |value| Outcome::Ok(Datum::from_json(value));
-    let steps = ok(json!([["append", 1, 80_808_080]]));
-    assert_eq!(mask_outcome(&secrets, "txn", steps.clone()), steps);
-    let masked = mask_outcome(&secrets, "run", ok(json!({ "exit": 1, "said": "no response" })));
-    assert_eq!(masked, ok(json!({ "exit": 1, "said": "no ***" })));
-    let id = ok(json!("a-append"));
-    assert_eq!(mask_outcome(&secrets, "generate", id.clone()), id);
+    assert_eq!(secrets.mask_error("500: append or 808080"), "500: *** or ***");
+    assert_eq!(secrets.mask_error(&unreadable("no response")), unreadable("no ***"));
+    let cut = format!("{}; try again", shorten_error("key 80808080", 10));
+    assert_eq!(secrets.mask_error(&cut), "key ***...; try again");
+    assert_eq!(shorten_error("db://ann:made-up-password@host", 15), "db://ann:...");
 }

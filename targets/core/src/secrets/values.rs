@@ -2,7 +2,7 @@
 //! stay different.
 
 use super::credentials::credentials_in;
-use super::{End, MASK, Secrets, mask, registered};
+use super::{MASK, Secrets, mask, registered};
 use serde_json::Value;
 use std::borrow::Cow;
 use std::collections::HashMap;
@@ -76,8 +76,7 @@ impl QuotationMask {
 
     /// A string that is quoted whole gets its label, so that two which differ still look different.
     pub fn apply(&self, sentence: &str) -> String {
-        let pieces = sentence.split("...").map(|it| self.0.mask_with_credentials(it, End::Cut));
-        let masked = Vec::from_iter(pieces).join("...");
+        let masked = self.0.mask_shortened(sentence);
         // A secret may itself contain a quotation mark.
         if masked.matches('"').count() != sentence.matches('"').count() {
             return masked;

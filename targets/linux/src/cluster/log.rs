@@ -9,6 +9,7 @@ use std::fs::{File, OpenOptions};
 use std::io::{self, Read, Write};
 use std::path::Path;
 use std::process::Stdio;
+use std::sync::Arc;
 use std::sync::mpsc::{Receiver, channel};
 use std::time::Duration;
 use targets_core::secrets::{self, MaskingWriter};
@@ -109,7 +110,7 @@ impl Write for LogFile {
             self.append_or_note(bytes);
             return Ok(bytes.len());
         }
-        let now = jiff::Timestamp::now().strftime("%Y-%m-%dT%H:%M:%S%.6fZ ").to_string();
+        let now = stamp();
         let mut stamped = Vec::with_capacity(bytes.len());
         for part in bytes.split_inclusive(|byte| *byte == b'\n') {
             let begins_line = !std::mem::replace(&mut self.is_in_line, !part.ends_with(b"\n"));
@@ -136,6 +137,11 @@ impl Drop for LogFile {
             let _ = file.write_all(&self.tail[self.tail.len().saturating_sub(TAIL_BYTES)..]);
         }
     }
+}
+
+/// The current time, as it stands before a line of a log.
+pub fn stamp() -> String {
+    jiff::Timestamp::now().strftime("%Y-%m-%dT%H:%M:%S%.6fZ ").to_string()
 }
 
 /// A line of a log without the time before it.
@@ -165,8 +171,9 @@ fn open_for_append(path: &Path) -> io::Result<File> {
     OpenOptions::new().create(true).append(true).open(path)
 }
 
-/// Replaces a log by the copy that was fetched from a host. The host knows only its own secrets.
-pub fn replace(path: &Path, text: &str) {
+/// Replaces a log by the copy that was fetched from a host. Watchers get it unmasked.
+pub fn replace(path: &Path, text: &Arc<str>) {
+    Watchers::of(path).set_copy(text);
     // A log that cannot be written must not stop the run.
     let _ = std::fs::write(path, secrets::mask(text).as_bytes());
 }

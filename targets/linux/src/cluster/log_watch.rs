@@ -10,22 +10,30 @@ const LINE_BYTES_MAX: usize = 1 << 20;
 
 type Callback = dyn Fn(&[u8]) + Send + Sync;
 
-static WATCHES: Mutex<Vec<(PathBuf, Weak<Callback>)>> = Mutex::new(Vec::new());
+static WATCHES: Mutex<Vec<(PathBuf, Weak<Watch>)>> = Mutex::new(Vec::new());
+
+struct Watch {
+    on_line: Box<Callback>,
+    copy: Mutex<Option<Arc<str>>>,
+}
 
 /// Watches a log until it is dropped.
-pub struct LogWatch {
-    _callback: Arc<Callback>,
-}
+pub struct LogWatch(Arc<Watch>);
 
 impl LogWatch {
     /// Calls `on_line` with each unmasked line, without its line ending, of the streams that are
-    /// opened from now on. Logs that are copied from another host are not seen.
+    /// opened from now on.
     pub fn new(log: &Path, on_line: impl Fn(&[u8]) + Send + Sync + 'static) -> Self {
-        let callback: Arc<Callback> = Arc::new(on_line);
+        let watch = Arc::new(Watch { on_line: Box::new(on_line), copy: Mutex::default() });
         let mut watches = WATCHES.lock().unwrap_or_else(PoisonError::into_inner);
-        watches.retain(|(_, callback)| callback.strong_count() > 0);
-        watches.push((absolute(log), Arc::downgrade(&callback)));
-        Self { _callback: callback }
+        watches.retain(|(_, watch)| watch.strong_count() > 0);
+        watches.push((absolute(log), Arc::downgrade(&watch)));
+        Self(watch)
+    }
+
+    /// The unmasked text of a log that is not streamed, but copied from another host.
+    pub fn take_copy(&self) -> Option<Arc<str>> {
+        self.0.copy.lock().unwrap_or_else(PoisonError::into_inner).take()
     }
 }
 
@@ -38,7 +46,7 @@ impl fmt::Debug for LogWatch {
 /// The watches of one stream, and its unfinished line.
 #[derive(Debug)]
 pub(super) struct Watchers {
-    callbacks: Vec<Weak<Callback>>,
+    watches: Vec<Weak<Watch>>,
     line: Vec<u8>,
 }
 
@@ -47,11 +55,18 @@ impl Watchers {
         let (log, watches) =
             (absolute(log), WATCHES.lock().unwrap_or_else(PoisonError::into_inner));
         let of_log = watches.iter().filter(|(path, _)| *path == log);
-        Self { callbacks: of_log.map(|(_, callback)| callback.clone()).collect(), line: Vec::new() }
+        Self { watches: of_log.map(|(_, watch)| watch.clone()).collect(), line: Vec::new() }
+    }
+
+    /// Gives them the whole log, in place of an earlier copy.
+    pub(super) fn set_copy(&self, text: &Arc<str>) {
+        for watch in self.watches.iter().filter_map(Weak::upgrade) {
+            *watch.copy.lock().unwrap_or_else(PoisonError::into_inner) = Some(Arc::clone(text));
+        }
     }
 
     pub(super) fn push(&mut self, bytes: &[u8]) {
-        if self.callbacks.is_empty() {
+        if self.watches.is_empty() {
             return;
         }
         for part in bytes.split_inclusive(|byte| *byte == b'\n') {
@@ -63,8 +78,8 @@ impl Watchers {
     }
 
     fn end_line(&mut self) {
-        for callback in self.callbacks.iter().filter_map(Weak::upgrade) {
-            callback(self.line.trim_ascii_end());
+        for watch in self.watches.iter().filter_map(Weak::upgrade) {
+            (watch.on_line)(self.line.trim_ascii_end());
         }
         self.line.clear();
     }

@@ -237,6 +237,7 @@ impl ServerWorld {
         match &outcome {
             Outcome::Ok(it) => self.trace_client(client, node, false, format_args!("ok {it}")),
             Outcome::Fail(why) | Outcome::Info(why) => {
+                let why = targets_core::secrets::mask_error(why);
                 self.trace_client(client, node, false, format_args!("error: {why}"));
             }
         }

@@ -335,7 +335,9 @@ impl FunctionProbes {
             }
             Outcome::Ok(_) => None,
             Outcome::Fail(error) if is_answer(error) => None,
-            Outcome::Fail(error) | Outcome::Info(error) => Some(error.to_string()),
+            Outcome::Fail(error) | Outcome::Info(error) => {
+                Some(targets_core::secrets::mask_error(error).into_owned())
+            }
         };
         let node = &self.nodes[self.node].1;
         if let Some(baseline) = subject.baseline {

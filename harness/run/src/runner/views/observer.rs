@@ -208,7 +208,7 @@ impl<'a> Observer<'a> {
                 } else {
                     let error = event.error.map_or_default(|it| history.text(it));
                     if error.ends_with(TOO_LONG) {
-                        record.exceeded_limit = Some(error.to_owned());
+                        record.exceeded_limit = Some(secrets::mask_error(error).into_owned());
                     }
                     Answer::Error(error.into())
                 };
@@ -393,7 +393,7 @@ impl<'a> Observer<'a> {
                     secrets::mask_value(&mut compared, secrets::Parts::All);
                     Ok(compared)
                 }
-                Answer::Error(error) => Err(error),
+                Answer::Error(error) => Err(secrets::mask_error(&error).into_owned()),
                 Answer::Timeout => Err("timeout".to_owned()),
             },
         };
@@ -428,7 +428,8 @@ impl<'a> Observer<'a> {
 
     pub(super) fn outage(&self, history: &History, what: &str, error: &str) -> Stop {
         let last_attempt = history.events().iter().rposition(|it| it.kind == EventType::Invoke);
-        let (waited, error) = (seconds(self.recovery_ns()), quoted(error, ERROR_CHARS_MAX));
+        let waited = seconds(self.recovery_ns());
+        let error = quoted(&secrets::mask_error(error), ERROR_CHARS_MAX);
         let why = format!("{what} for {waited} without any fault: {error}");
         let is_binding = expectation_of_service(self.case).is_binding;
         Stop::Problem(Problem::Outage { why, is_binding, last_attempt })

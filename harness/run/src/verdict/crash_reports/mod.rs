@@ -29,6 +29,8 @@ pub struct CrashReport {
     pub(super) is_from_kernel: bool,
     /// Its headline and its message, without secrets.
     pub lines: Vec<String>,
+    /// The same as they were printed, for the user's patterns. They must not be stored or shown.
+    pub(super) unmasked_lines: Vec<String>,
     /// The parts of those that say what went wrong, uncut.
     pub message: Vec<String>,
     /// The innermost error that it wraps, if its runtime prints both as one report.
@@ -120,7 +122,7 @@ impl<P: Copy + Default> ReportReader<P> {
         let Suspect { position, prefix, rest, previous: (earlier, previous), .. } = suspect;
         // Some patterns match behind a prefix, so the line may have begun a report already.
         self.open.take_if(|((_, it), _)| {
-            it.message.first().is_some_and(|headline| headline.ends_with(&mask_quoted(&rest)))
+            it.message.first().is_some_and(|headline| headline.ends_with(&rest))
         });
         self.previous = (earlier, prefix.strip(&previous).unwrap_or(&previous).to_owned());
         self.prefix = Some(prefix);
@@ -159,8 +161,8 @@ impl<P: Copy + Default> ReportReader<P> {
             };
             let mut report = CrashReport {
                 kind: start.kind,
-                message: vec![mask_quoted(headline)],
-                lines: vec![quote(headline)],
+                message: vec![headline.to_owned()],
+                lines: vec![headline.to_owned()],
                 ..CrashReport::default()
             };
             (start.read)(&mut report, line);
@@ -177,7 +179,7 @@ impl<P: Copy + Default> ReportReader<P> {
         let (waiting, read) = (self.interleaved.checked_sub(1), self.open.as_ref()?.1);
         let (span, report) = self.finish()?;
         if let Some(waiting) = waiting {
-            let headline = report.lines[..1].to_vec();
+            let headline = report.unmasked_lines[..1].to_vec();
             let resumed = CrashReport {
                 kind: Some(FailureKind::Uncaught),
                 message: headline.clone(),
@@ -209,7 +211,21 @@ impl<P: Copy + Default> ReportReader<P> {
         if report.is_assertion {
             report.kind = report.kind.and(Some(FailureKind::Assertion));
         }
+        report.mask();
         Some((span, report))
+    }
+}
+
+impl CrashReport {
+    /// To be called when it is complete, so that no secret affects how it is read.
+    fn mask(&mut self) {
+        self.unmasked_lines.clone_from(&self.lines);
+        for text in self.lines.iter_mut().chain(&mut self.frames) {
+            *text = quote(text);
+        }
+        for text in self.message.iter_mut().chain(&mut self.cause) {
+            *text = mask_quoted(text);
+        }
     }
 }
 

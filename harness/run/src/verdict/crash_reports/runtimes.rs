@@ -1,12 +1,11 @@
 //! The format of each runtime's reports. `harness/tests/all/crash_reports.rs` runs real programs.
 
-use super::{CrashReport, quote};
+use super::CrashReport;
 use checkers_core::crashes::FailureKind::{
     self, Assertion, InRequest, MemoryFault, Sanitizer, Uncaught,
 };
 use regex::bytes::{Regex, RegexSet};
 use std::sync::LazyLock;
-use targets_core::secrets::mask_quoted;
 
 /// The callers further down differ between occurrences of one bug.
 const FRAMES_MAX: usize = 2;
@@ -117,7 +116,7 @@ impl CrashReport {
                 .is_some()
         };
         if self.frames.len() < FRAMES_MAX && !self.is_stack_complete && !is_common() {
-            self.frames.push(quote(name));
+            self.frames.push(name.to_owned());
         }
         Part::Inner
     }
@@ -140,7 +139,7 @@ fn rust(report: &mut CrashReport, line: &str) -> Part {
     // The crates `anyhow` and `eyre` list the causes in the message, before any stack.
     report.has_listed_causes |= report.cause.is_some() && !line.starts_with(' ');
     if let Some(cause) = report.cause.as_mut().filter(|_| !report.has_listed_causes) {
-        *cause = mask_quoted(line);
+        *cause = line.to_owned();
     }
     if let Some(frame) = find!(r"^ +\d+: (?: *0x\w+ - )?(\S.*?)(?:::h[0-9a-f]{16})?$", line) {
         return report.add_frame(&frame);
@@ -148,8 +147,8 @@ fn rust(report: &mut CrashReport, line: &str) -> Part {
     if let Some(place) = find!(r"panicked at .*?([\w-]+\.rs:\d+)", line) {
         report.place = Some(place);
     } else if matches!(&report.lines[..], [headline] if headline.ends_with(':')) {
-        report.lines.push(quote(line));
-        report.message.push(mask_quoted(line));
+        report.lines.push(line.to_owned());
+        report.message.push(line.to_owned());
     } else if line == "Caused by:" {
         report.cause = Some(String::new());
         return Part::Inner;
@@ -171,7 +170,7 @@ fn go(report: &mut CrashReport, line: &str) -> Part {
             // The headline of a race says nothing about it.
             if report.kind == Some(Sanitizer) && (report.lines.len(), report.frames.len()) == (1, 1)
             {
-                report.lines.push(quote(line.trim()));
+                report.lines.push(line.trim().to_owned());
             }
             Part::Inner
         }
@@ -220,7 +219,7 @@ fn python(report: &mut CrashReport, line: &str) -> Part {
             report.kind = Some(Uncaught);
         }
         if !line.contains("/lib/python") || line.contains("-packages/") {
-            report.frames.insert(0, quote(&frame));
+            report.frames.insert(0, frame);
             report.frames.truncate(FRAMES_MAX);
         }
     } else if let Some(class) =
@@ -232,13 +231,12 @@ fn python(report: &mut CrashReport, line: &str) -> Part {
         {
             report.kind = Some(InRequest);
         }
-        report.lines.push(quote(line));
+        report.lines.push(line.to_owned());
         report.awaits_exception = false;
-        (report.message, report.is_assertion) =
-            (vec![mask_quoted(line)], class == "AssertionError");
+        (report.message, report.is_assertion) = (vec![line.to_owned()], class == "AssertionError");
         return Part::Last;
     } else if line.starts_with("future: <") && report.lines.len() == 1 {
-        report.lines.push(quote(line));
+        report.lines.push(line.to_owned());
         report.needs_stack = false;
     } else if !line.starts_with(' ') {
         // Another thread that ends at the same time begins its traceback in the middle of this one.
@@ -258,7 +256,7 @@ fn node(report: &mut CrashReport, line: &str) -> Part {
         || report.is_assertion
         || line == "  code: 'ERR_ASSERTION',";
     if let Some(cause) = find!(r"^ +\[?cause\]?: (.*)", line) {
-        report.cause = Some(mask_quoted(&cause));
+        report.cause = Some(cause);
     }
     match find!(r"^    at (?:async |new )?(\S+) .*\((?:file:)?/", line) {
         Some(frame) => report.add_frame(&frame),
@@ -282,9 +280,9 @@ fn sanitizer(report: &mut CrashReport, line: &str) -> Part {
     }
     report.is_stack_complete |= report.has_stack && line.is_empty();
     if let Some(error) = find!(r"(?:ERROR|WARNING): (\w+Sanitizer: .*?)(?: on | \(|:|$)", line) {
-        report.message = vec![quote(&error)];
+        report.message = vec![error];
     } else if line.starts_with("SUMMARY: ") {
-        report.lines.push(quote(line));
+        report.lines.push(line.to_owned());
     }
     Part::Inner
 }
@@ -292,8 +290,7 @@ fn sanitizer(report: &mut CrashReport, line: &str) -> Part {
 fn undefined_behavior(report: &mut CrashReport, line: &str) -> Part {
     if let Some(place) = find!(r"([^/\s]+:\d+):\d+: runtime error: ", line) {
         report.place = Some(place);
-        report.message =
-            Vec::from_iter(find!(r"(runtime error: [^:\d-]*)", line).map(|it| quote(&it)));
+        report.message = Vec::from_iter(find!(r"(runtime error: [^:\d-]*)", line));
     }
     Part::After
 }

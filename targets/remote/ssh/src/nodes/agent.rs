@@ -4,7 +4,6 @@
 use super::container::Container;
 use super::links::Helper;
 use super::listener::Listeners;
-use super::log_file::FollowedFile;
 use super::logs::NodeLog;
 use super::policy::Policy;
 use super::probes::{Probes, now_ns};
@@ -543,17 +542,14 @@ impl Agent {
             (Occupant::Service(Box::new(running)), log)
         } else {
             // A node's command is filled in from this host's environment.
-            targets_core::secrets::register_named_in(&part.node_file);
+            say(&Said::Secrets(targets_core::secrets::register_named_in(&part.node_file)));
             if !part.has_rebooted {
                 std::fs::create_dir_all(folder.join("data"))
                     .and_then(|()| std::fs::write(process::node_file(&folder), &part.node_file))
                     .map_err(failed(folder.display().to_string()))?;
             }
             let node = own_node(&part, &folder).map_err(failed("a node".to_owned()))?;
-            (
-                Occupant::Own(Box::new(node)),
-                NodeLog::File(FollowedFile::new(folder.join("stderr.log"))),
-            )
+            (Occupant::Own(Box::new(node)), NodeLog::of_own_node(&folder.join("stderr.log")))
         };
         let nodes = part.nodes.len() as u8;
         let ear = ear_of(here.0, here.1).ok_or("the next port must be free for probes")?;

@@ -48,6 +48,8 @@ struct State {
     /// While the node shuts down as it was told: its death, once that has come.
     stopping: Option<Vec<NodeEvent>>,
     child_exits: Vec<ChildExit>,
+    /// The last copy of the node's log, unmasked.
+    log: Arc<str>,
     power: PowerState,
 }
 
@@ -91,6 +93,7 @@ impl Line {
             lost: None,
             stopping: None,
             child_exits: Vec::new(),
+            log: Arc::default(),
             power: PowerState::default(),
         };
         let (out, state, next) = (Mutex::new(wire), Mutex::new(state), AtomicU64::new(0));
@@ -173,22 +176,24 @@ impl Line {
         self.close();
     }
 
-    /// Updates the stored log of the node, and returns it.
-    pub(super) fn fetch_log(&self) -> String {
+    /// Updates the stored log of the node, and returns it unmasked.
+    pub(super) fn fetch_log(&self) -> Arc<str> {
         if let Ok(Answer::Log(text)) = self.ask(Order::Log) {
-            return self.store_log(&text);
+            return self.store_log_since_boot(&text);
         }
-        let Some((.., path)) = self.node.get() else { return String::new() };
-        let earlier = std::fs::read_to_string(path).unwrap_or_default();
+        let earlier = Arc::clone(&self.lock().log);
         let why = "[tribunal: the host did not send the rest of the log]";
-        let text = format!("{earlier}\n{why}\n{}\n", log::LOG_GAP);
-        log::replace(path, &text);
-        text
+        self.store_log(format!("{earlier}\n{why}\n{}\n", log::LOG_GAP).into())
     }
 
-    fn store_log(&self, since_boot: &str) -> String {
+    fn store_log_since_boot(&self, since_boot: &str) -> Arc<str> {
         let text = self.lock().power.earlier_log.clone() + since_boot;
+        self.store_log(text.into())
+    }
+
+    fn store_log(&self, text: Arc<str>) -> Arc<str> {
         self.node.get().into_iter().for_each(|(.., path)| log::replace(path, &text));
+        self.lock().log = Arc::clone(&text);
         text
     }
 
@@ -354,7 +359,8 @@ fn listen(mut ear: BufReader<UnixStream>, line: &Weak<Line>, connection: u64) {
             }
             Ok(Said::News(event)) => line.hear(event),
             Ok(Said::ChildExit(exit)) => line.lock().child_exits.push(exit),
-            Ok(Said::Log(text)) => drop(line.store_log(&text)),
+            Ok(Said::Log(text)) => drop(line.store_log_since_boot(&text)),
+            Ok(Said::Secrets(values)) => targets_core::secrets::register_literals(values),
             Ok(Said::Here) | Err(_) => {}
         }
     }

@@ -23,7 +23,7 @@ pub(super) struct FollowedFile {
 }
 
 #[derive(Debug, thiserror::Error)]
-enum Gap {
+pub(super) enum Gap {
     /// It may have happened more than once between two polls, so a rotation is always a gap.
     #[error("the log was rotated during the run")]
     Rotated,
@@ -33,6 +33,13 @@ enum Gap {
     MissedStart,
     #[error("no log available: {0}")]
     Unreadable(#[from] io::Error),
+}
+
+impl Gap {
+    /// The lines that stand for it in a log.
+    pub(super) fn marker(&self) -> String {
+        format!("[tribunal: {self}]\n{LOG_GAP}\n")
+    }
 }
 
 #[derive(Debug)]
@@ -81,7 +88,7 @@ impl FollowedFile {
         self.poll();
         let unreadable = OpenFile::open(&self.path).err().map(Gap::from);
         let gap = self.gap.as_ref().or(unreadable.as_ref());
-        let marker = gap.map(|why| format!("[tribunal: {why}]\n{LOG_GAP}\n"));
+        let marker = gap.map(Gap::marker);
         marker.unwrap_or_default() + &String::from_utf8_lossy(self.text.make_contiguous())
     }
 }

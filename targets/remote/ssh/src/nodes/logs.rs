@@ -1,23 +1,52 @@
-//! What a node has logged during the run: a file of the run's own, or a service's journal, file or
-//! command.
+//! What a node has logged during the run: the output of one that the run has started, or a
+//! service's journal, file or command.
 
 use super::command::{self, OUTPUT_BYTES_MAX, sudo};
-use super::log_file::FollowedFile;
+use super::log_file::{FollowedFile, Gap};
 use super::selector::Selector;
 use super::units;
 use super::words::Service;
+use std::collections::VecDeque;
+use std::path::Path;
 use std::process::Command;
+use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, SystemTime};
-use targets_linux::cluster::LOG_GAP;
+use targets_linux::cluster::{LOG_GAP, LogWatch, log};
 
 /// Well within the lease, since the agent waits for it.
 const COMMAND_WITHIN: Duration = Duration::from_secs(5);
 
 #[derive(Debug)]
 pub(super) enum NodeLog {
+    /// The output of a node that the agent starts. Its file is masked, and checks need it as it is.
+    Output {
+        text: Arc<Mutex<Output>>,
+        _watch: LogWatch,
+    },
     File(FollowedFile),
     Script(String),
     Unknown,
+}
+
+/// The end of what a node has printed.
+#[derive(Debug, Default)]
+pub(super) struct Output {
+    bytes: VecDeque<u8>,
+    has_gap: bool,
+}
+
+impl Output {
+    fn add_line(&mut self, line: &[u8]) {
+        self.bytes.extend(log::stamp().as_bytes().iter().chain(line).chain(b"\n"));
+        let excess = self.bytes.len().saturating_sub(OUTPUT_BYTES_MAX);
+        self.bytes.drain(..excess);
+        self.has_gap |= excess > 0;
+    }
+
+    fn text(&mut self) -> String {
+        let marker = self.has_gap.then(|| Gap::TooLarge.marker()).unwrap_or_default();
+        marker + &String::from_utf8_lossy(self.bytes.make_contiguous())
+    }
 }
 
 /// The path or the script for a service's log: the inventory's, or else that of its unit or
@@ -32,6 +61,15 @@ pub(super) fn source(service: &Service, pids: &[i32]) -> Option<String> {
 }
 
 impl NodeLog {
+    /// What a node of the run's own writes to this log from now on.
+    pub(super) fn of_own_node(log: &Path) -> Self {
+        let text = Arc::new(Mutex::new(Output::default()));
+        let shared = Arc::clone(&text);
+        let add_line =
+            move |line: &[u8]| shared.lock().unwrap_or_else(PoisonError::into_inner).add_line(line);
+        Self::Output { text, _watch: LogWatch::new(log, add_line) }
+    }
+
     /// What the service logs from now on, or since the boot that followed a power failure.
     pub(super) fn of_service(service: &Service, pids: &[i32]) -> Self {
         let Some(source) = source(service, pids) else { return Self::Unknown };
@@ -68,6 +106,7 @@ impl NodeLog {
         };
         match self {
             Self::Unknown => missing(&"set `logs` in the inventory"),
+            Self::Output { text, .. } => text.lock().unwrap_or_else(PoisonError::into_inner).text(),
             Self::File(file) => file.read(),
             Self::Script(script) => {
                 match command::run(Command::new("sh").args(["-c", script]), COMMAND_WITHIN) {

@@ -269,6 +269,8 @@ pub(super) enum Said {
     ChildExit(ChildExit),
     /// A sign of life.
     Here,
+    /// What the node gets from the host's environment, and the controller has to mask in its log.
+    Secrets(Vec<String>),
     /// The end of a node's log, before it is said that the node has died.
     Log(String),
 }
