@@ -7,10 +7,10 @@ use std::fs;
 
 /// A counter that begins at 1000. A broken node counts twice, and names itself in its links.
 const SERVER: &str = r#"
-import json, sys, threading
+import itertools, json, sys, threading
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 ip, name, is_broken = sys.argv[1], sys.argv[2], sys.argv[3] == "broken"
-lock, total = threading.Lock(), 1000
+lock, total, takes = threading.Lock(), 1000, itertools.count()
 class Handler(BaseHTTPRequestHandler):
     protocol_version, wbufsize = "HTTP/1.1", -1
     def answer(self):
@@ -20,9 +20,10 @@ class Handler(BaseHTTPRequestHandler):
             if is_broken and self.path == "/next": print("ALARM wrong total", flush=True)
             link = f"/more?page_token=after-{name if is_broken and total > 1000 else 'first'}"
             body = json.dumps({"link": link, "used": total > 1000} if self.path == "/link" else {"total": total}).encode()
-            if self.path == "/take": body = b"never opened" if is_broken else b"sold out"
+            is_refused = self.path == "/take" and next(takes) % 2
+            if is_refused: body = b"never opened" if is_broken else b"sold out"
             if self.path == "/next": print("thread 'main' panicked at src/main.rs:1:2:\nharmless", flush=True)
-        self.send_response(403 if self.path == "/take" else 200)
+        self.send_response(500 if is_refused else 200)
         self.send_header("Content-Length", len(body))
         self.end_headers()
         self.wfile.write(body)
@@ -48,8 +49,8 @@ print(json.dumps({"valid": 1001 in totals, "message": f"the first total is {min(
 
 const CHECKER_OF_ERRORS: &str = r#"
 import json, sys
-errors = {it["error"] for it in map(json.loads, sys.stdin) if it["f"] == "take" and it["type"] == "fail"}
-print(json.dumps({"valid": errors == {"answered 403: sold out"}, "message": str(errors)}))
+errors = {it["error"] for it in map(json.loads, sys.stdin) if it["f"] == "take" and it["type"] != "ok"}
+print(json.dumps({"valid": errors == {"answered 500: sold out"}, "message": str(errors)}))
 "#;
 
 const NEXT: &str = "operations.next = { send = 'POST /next', ok = { 200 = '{body}' } }\n";
@@ -58,7 +59,7 @@ const NEXT: &str = "operations.next = { send = 'POST /next', ok = { 200 = '{body
 const CHECKS: [(u8, &str); 5] = [
     (
         1,
-        "checker = 'python3 errors.py'\noperations.take = { send = 'POST /take', ok = 200, fail = 403 }",
+        "checker = 'python3 errors.py'\noperations.take = { send = 'GET /take', ok = 200, read-only = true }",
     ),
     (
         1,

@@ -1,7 +1,6 @@
 //! Masks the errors of operations where they are stored or shown. Checks get them as they are.
 
-use super::credentials::credentials_in;
-use super::{Secrets, registered};
+use super::{End, Secrets, registered};
 use checkers_core::integrity::is_unreadable;
 use checkers_core::logins::server_reason;
 use checkers_core::watch::COMPACTED;
@@ -12,21 +11,29 @@ pub fn mask_error(error: &str) -> Cow<'_, str> {
     registered().unwrap_or_default().mask_error(error)
 }
 
-/// Shortens a text for an error, without changing what is left of it. A credential that the cut
-/// would split is left out, because its syntax would no longer give it away.
+/// Shortens a text for an error, without changing what is left of it. A secret that the cut would
+/// split is left out, because its beginning alone may not be recognized.
 pub fn shorten_error(text: &str, chars_max: usize) -> Cow<'_, str> {
-    let Some((end, _)) = text.char_indices().nth(chars_max) else { return Cow::Borrowed(text) };
-    let split = credentials_in(text).into_iter().find(|it| it.start < end && end <= it.end);
-    Cow::Owned(format!("{}...", &text[..split.map_or(end, |it| it.start)]))
+    registered().unwrap_or_default().shorten_error(text, chars_max)
 }
 
 impl Secrets {
     pub(super) fn mask_error<'a>(&self, error: &'a str) -> Cow<'a, str> {
         let (label, text) = error.split_at(label_length(error));
-        match self.mask_shortened(text) {
-            masked if masked == text => Cow::Borrowed(error),
-            masked => Cow::Owned(format!("{label}{masked}")),
+        match self.mask_with_credentials(text, End::Cut) {
+            Cow::Borrowed(_) => Cow::Borrowed(error),
+            Cow::Owned(masked) => Cow::Owned(format!("{label}{masked}")),
         }
+    }
+
+    pub(super) fn shorten_error<'a>(&self, text: &'a str, chars_max: usize) -> Cow<'a, str> {
+        let Some((limit, _)) = text.char_indices().nth(chars_max) else { return text.into() };
+        let masked = self.mask_with_credentials(text, End::Whole);
+        let is_safe_cut = |end: &usize| {
+            text.get(..*end)
+                .is_some_and(|it| masked.starts_with(&*self.mask_with_credentials(it, End::Whole)))
+        };
+        format!("{}...", &text[..(0..=limit).rfind(is_safe_cut).unwrap_or(0)]).into()
     }
 }
 

@@ -197,13 +197,6 @@ impl Secrets {
         })
     }
 
-    /// Masks a text in which `...` and the end may each follow a part of a secret.
-    fn mask_shortened(&self, text: &str) -> String {
-        let whole = self.mask_with_credentials(text, End::Whole);
-        let pieces = whole.split("...").map(|it| self.mask_with_credentials(it, End::Cut));
-        Vec::from_iter(pieces).join("...")
-    }
-
     fn mask_with_credentials<'a>(&self, text: &'a str, end: End) -> Cow<'a, str> {
         let masked = self.mask(text, end);
         match mask_credentials(&masked) {

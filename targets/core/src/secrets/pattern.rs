@@ -12,7 +12,7 @@ use base64::engine::general_purpose::STANDARD_NO_PAD;
 const PREFIX_CHARS_MIN: usize = 12;
 
 /// So many are masked where the text was cut off behind them.
-const CUT_CHARS_MIN: usize = 6;
+pub(super) const CUT_CHARS_MIN: usize = 6;
 
 /// Base64 may be wrapped after so many characters of a secret. With fewer, the end of an ordinary
 /// line would often have to wait for the next line.

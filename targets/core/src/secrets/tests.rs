@@ -1,6 +1,6 @@
 //! Secrets in every encoding, split at every position.
 
-use super::{End, MaskingWriter, Secrets, shorten_error};
+use super::{End, MaskingWriter, Secrets};
 use base64::Engine;
 use base64::engine::general_purpose::{STANDARD, URL_SAFE_NO_PAD};
 use checkers_core::integrity::unreadable;
@@ -104,7 +104,7 @@ fn an_error_keeps_its_label_and_loses_secrets_that_were_cut() {
     let secrets = secrets(&["append", "response", "80808080"]);
     assert_eq!(secrets.mask_error("500: append or 808080"), "500: *** or ***");
     assert_eq!(secrets.mask_error(&unreadable("no response")), unreadable("no ***"));
-    let cut = format!("{}; try again", shorten_error("key 80808080", 10));
-    assert_eq!(secrets.mask_error(&cut), "key ***...; try again");
-    assert_eq!(shorten_error("db://ann:made-up-password@host", 15), "db://ann:...");
+    assert_eq!(secrets.mask_error("key 808080...; try again"), "key ***...; try again");
+    assert_eq!(secrets.shorten_error("key 80808080", 7), "key ...");
+    assert_eq!(secrets.shorten_error("db://ann:made-up-password@host", 15), "db://ann:...");
 }

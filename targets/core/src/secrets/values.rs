@@ -2,7 +2,8 @@
 //! stay different.
 
 use super::credentials::credentials_in;
-use super::{MASK, Secrets, mask, registered};
+use super::pattern::CUT_CHARS_MIN;
+use super::{End, MASK, Secrets, mask, registered};
 use serde_json::Value;
 use std::borrow::Cow;
 use std::collections::HashMap;
@@ -76,7 +77,9 @@ impl QuotationMask {
 
     /// A string that is quoted whole gets its label, so that two which differ still look different.
     pub fn apply(&self, sentence: &str) -> String {
-        let masked = self.0.mask_shortened(sentence);
+        let whole = self.0.mask_with_credentials(sentence, End::Cut);
+        let masked =
+            String::from_iter(whole.split_inclusive("...").map(|it| self.mask_remnant(it)));
         // A secret may itself contain a quotation mark.
         if masked.matches('"').count() != sentence.matches('"').count() {
             return masked;
@@ -90,6 +93,19 @@ impl QuotationMask {
         };
         let parts = sentence.split('"').zip(masked.split('"'));
         Vec::from_iter(parts.enumerate().map(with_label)).join("\"")
+    }
+
+    /// Masks the beginning of a secret before a final `...`, also one that is too short to count as
+    /// a secret elsewhere.
+    fn mask_remnant<'a>(&self, piece: &'a str) -> Cow<'a, str> {
+        let Some(kept) = piece.strip_suffix("...") else { return piece.into() };
+        let beginnings = self.0.values.iter().flat_map(|value| {
+            value.char_indices().take(CUT_CHARS_MIN).skip(2).map(|(end, _)| &value[..end])
+        });
+        match beginnings.filter_map(|it| kept.strip_suffix(it)).min_by_key(|it| it.len()) {
+            Some(before) => format!("{before}{MASK}...").into(),
+            None => piece.into(),
+        }
     }
 }
 
@@ -126,5 +142,6 @@ mod tests {
             mask.apply("it read db://ann:made-up-p... twice"),
             "it read db://ann:***... twice"
         );
+        assert_eq!(mask.apply("db://ann:mad..."), "db://ann:***...");
     }
 }

@@ -62,7 +62,8 @@ pub(super) fn judge(probes: &Probes<'_>, history: &History) -> Outcome {
             Verdict::Invalid { .. } => return Outcome::Violated,
             _ if judgement.has_reason(Reason::NotRecovered) => outcome = Outcome::NotRecovered,
             Verdict::Unknown { why } if outcome == Outcome::Passed => {
-                outcome = Outcome::Inconclusive(why);
+                outcome =
+                    Outcome::Inconclusive(targets_core::secrets::mask_error(&why).into_owned());
             }
             Verdict::Unknown { .. } => {}
         }
