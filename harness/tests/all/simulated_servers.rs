@@ -80,6 +80,22 @@ fn a_stale_read_has_its_traffic_and_can_be_stopped_for_a_debugger() {
 }
 
 #[test]
+fn a_node_without_power_is_silent_and_a_killed_one_refuses() {
+    let Some(redis) = of_suites("redis/always.toml", Prerequisite::Redis, "redis-server") else {
+        return;
+    };
+    for (verb, is_silent) in [("power-off", true), ("kill", false)] {
+        scenario(&redis, &format!("wait 1s; {verb} n1; wait 8s; heal; wait 5s; end"), 0, "VALID");
+        let history = stored(&redis, "history.jsonl");
+        let errors = history.lines().filter_map(|line| line.split_once("\"error\":"));
+        let errors = errors.map(|(_, error)| error).filter(|it| !it.contains("mismatch"));
+        let first = Vec::from_iter(errors.take(4));
+        let are_timeouts = first.len() == 4 && first.iter().all(|it| it.contains("timeout"));
+        assert_eq!(are_timeouts, is_silent, "{verb}: {first:?}");
+    }
+}
+
+#[test]
 fn a_power_failure_loses_only_what_redis_has_not_synced() {
     let redis = |file| of_suites(file, Prerequisite::Redis, "redis-server");
     let (Some(always), Some(everysec)) = (redis("redis/always.toml"), redis("redis/everysec.toml"))

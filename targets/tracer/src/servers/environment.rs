@@ -91,6 +91,7 @@ impl Environment for ServerWorld {
 
     fn start(&mut self, node: NodeId) -> Seen {
         let at = self.find("start", node, Some(false))?;
+        self.tcp.power_on(at);
         self.launch(at, self.launches.nodes[at].clone());
         self.launches.nodes[at].replaced_files.clear();
         self.greet(node);
@@ -111,6 +112,8 @@ impl Environment for ServerWorld {
 
     fn power_off_keeping(&mut self, node: NodeId, survivors: &Survivors) -> Seen {
         self.trace_node(node, format_args!("power failure"));
+        let at = self.find("power off", node, None)?;
+        self.tcp.power_off(at);
         self.end(node, Action::PowerOff(survivors.clone()))
     }
 

@@ -5,7 +5,7 @@
 //! as the link lets them, and so do lines, except that they are never duplicated.
 
 use crate::virtual_time::{Content, Segment};
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::net::SocketAddrV4;
 use targets_core::sim::network::{Arrival, Network, Transport};
 use targets_core::sim::queue::{Queue, Ticket, What};
@@ -59,16 +59,31 @@ pub(super) struct Tcp {
     flows: BTreeMap<Direction, Flow>,
     under_way: BTreeMap<u64, Direction>,
     retries: BTreeMap<Ticket, Direction>,
+    /// The hosts that neither send nor receive.
+    without_power: BTreeSet<usize>,
 }
 
 impl Tcp {
     pub(super) fn new(network: Network<Option<Segment>>) -> Self {
-        let (flows, under_way, retries) = Default::default();
-        Self { network, flows, under_way, retries }
+        let (flows, under_way, retries, without_power) = Default::default();
+        Self { network, flows, under_way, retries, without_power }
+    }
+
+    /// Makes a host silent. What it has not delivered yet is lost, and its peers keep sending.
+    pub(super) fn power_off(&mut self, host: usize) {
+        self.without_power.insert(host);
+        self.flows.retain(|_, flow| flow.link.0 != host);
+    }
+
+    pub(super) fn power_on(&mut self, host: usize) {
+        self.without_power.remove(&host);
     }
 
     /// `link` holds the positions of both hosts.
     pub(super) fn send(&mut self, moment: &mut Moment<'_>, link: (usize, usize), segment: Segment) {
+        if self.without_power.contains(&link.0) {
+            return;
+        }
         if let Content::Datagram(_) | Content::Line(_) = segment.content {
             let (id, bytes) =
                 (self.network.next_id(), HEADER_BYTES + segment.content.payload().len());
@@ -165,6 +180,10 @@ impl Tcp {
             Arrival::Nothing => return None,
             Arrival::Lost { id, loss } => {
                 (moment.observe)(Transmission::Lost { id, why: loss.why() });
+                (id, Stage::Lost)
+            }
+            Arrival::Here { id, to, .. } if self.without_power.contains(&to) => {
+                (moment.observe)(Transmission::Lost { id, why: "its receiver has no power" });
                 (id, Stage::Lost)
             }
             Arrival::Here { id, from, to, cargo } => {
