@@ -1,16 +1,41 @@
 //! Reads `/proc/PID/stat`, as proc_pid_stat(5) describes it.
 
-use std::path::Path;
+use nix::sys::signal::Signal;
+use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 /// The flag of a process that has forked and not executed, from the kernel's `sched.h`.
 const PF_FORKNOEXEC: u64 = 0x40;
 
-/// Waits a limited time until a process that was sent `SIGSTOP` no longer runs.
+/// Sends a signal to the processes of one node. `directory` gives that of a process in `/proc`, and
+/// `send` says whether it was still there.
 ///
 /// A shell with job control treats a job that stops as ended, and may then exit. So parents are
-/// stopped before their children, each followed by this call, and are continued after them.
-pub fn wait_for_stop(directory: &Path) {
+/// stopped before their children, and are continued after them.
+pub fn signal_in_order<P, E>(
+    processes: impl IntoIterator<Item = P>,
+    signal: Signal,
+    directory: impl Fn(&P) -> PathBuf,
+    mut send: impl FnMut(&P) -> Result<bool, E>,
+) -> Result<(), E> {
+    let mut processes = Vec::from_iter(processes);
+    // Ids wrap around, so they only decide between processes of the same tick.
+    processes.sort_by_cached_key(|it| {
+        ProcessStat::read(&directory(it)).map(|it| (it.start_ticks, it.id))
+    });
+    if signal == Signal::SIGCONT {
+        processes.reverse();
+    }
+    for process in &processes {
+        if send(process)? && signal == Signal::SIGSTOP {
+            wait_for_stop(&directory(process));
+        }
+    }
+    Ok(())
+}
+
+/// Waits a limited time until a process that was sent `SIGSTOP` no longer runs.
+fn wait_for_stop(directory: &Path) {
     let deadline = Instant::now() + Duration::from_secs(1);
     let is_running = || ProcessStat::read(directory).is_some_and(|it| it.state == 'R');
     while is_running() && Instant::now() < deadline {
@@ -21,6 +46,7 @@ pub fn wait_for_stop(directory: &Path) {
 /// The state of a process or a thread. Its ids are those of the namespace of `/proc`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ProcessStat {
+    pub id: i32,
     /// The first 15 bytes of its name.
     pub name: String,
     /// `R`, `S`, `T`, `Z` and so on.
@@ -35,6 +61,8 @@ pub struct ProcessStat {
     pub cpu_ticks: u64,
     /// The same for the children that it has waited for.
     pub children_cpu_ticks: u64,
+    /// The user time of itself, and of those children.
+    pub user_ticks: [u64; 2],
     /// The minor page faults of those children. Even the briefest process has some.
     pub children_page_faults: u64,
     /// When it started, in clock ticks since boot.
@@ -61,12 +89,14 @@ impl ProcessStat {
 
     fn parse(text: &str) -> Option<Self> {
         // The name may contain spaces and parentheses.
-        let (name, rest) = text.split_once('(')?.1.rsplit_once(')')?;
+        let (id, rest) = text.split_once(" (")?;
+        let (name, rest) = rest.rsplit_once(')')?;
         let fields = Vec::from_iter(rest.split_ascii_whitespace());
         // By their numbers in the manual page.
         let signed = |number: usize| fields.get(number - 3)?.parse::<i32>().ok();
         let ticks = |number: usize| fields.get(number - 3)?.parse::<u64>().ok();
         Some(Self {
+            id: id.parse().ok()?,
             name: name.to_owned(),
             state: fields.first()?.chars().next()?,
             parent: signed(4)?,
@@ -74,6 +104,7 @@ impl ProcessStat {
             has_executed: ticks(9)? & PF_FORKNOEXEC == 0,
             cpu_ticks: ticks(14)?.checked_add(ticks(15)?)?,
             children_cpu_ticks: ticks(16)?.checked_add(ticks(17)?)?,
+            user_ticks: [ticks(14)?, ticks(16)?],
             children_page_faults: ticks(11)?,
             start_ticks: ticks(22)?,
             wait_status: signed(52).unwrap_or(0),

@@ -3,10 +3,11 @@
 //! A server may be started by a script, have helpers, or go to the background. A fault has to hit
 //! all of them: those who share the node's session, and those who live in its network.
 
-use super::process_stat::wait_for_stop;
+use super::process_stat::signal_in_order;
 use super::sys;
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::{Pid, getpid};
+use std::convert::Infallible;
 use std::fs;
 use std::os::fd::{AsFd, OwnedFd};
 use std::os::unix::fs::MetadataExt;
@@ -122,24 +123,16 @@ pub(crate) fn signal_all(
     // A process at a breakpoint looks stopped too, so each gets the signal at least once.
     let mut signalled = std::collections::BTreeSet::new();
     loop {
-        let mut all = relatives(proc, node, network);
-        // See `wait_for_stop` for the order.
-        if signal == Signal::SIGCONT {
-            all.reverse();
-        }
-        let left = all.into_iter().filter(|seen| match signal {
+        let mut left = relatives(proc, node, network);
+        left.retain(|seen| match signal {
             Signal::SIGSTOP => signalled.insert(seen.pid) || !seen.is_stopped(),
             Signal::SIGCONT => seen.is_stopped(),
             _ => true,
         });
-        let mut done = true;
-        for seen in left {
-            done = false;
-            // One that is gone already has obeyed.
-            if kill(seen.pid, signal).is_ok() && signal == Signal::SIGSTOP {
-                wait_for_stop(&proc.join(seen.number.to_string()));
-            }
-        }
+        let done = left.is_empty();
+        // One that is gone already has obeyed.
+        let send = |seen: &Seen| Ok::<_, Infallible>(kill(seen.pid, signal).is_ok());
+        let Ok(()) = signal_in_order(left, signal, |seen| proc.join(seen.number.to_string()), send);
         if done || Instant::now() > deadline {
             return done;
         }

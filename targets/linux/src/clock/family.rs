@@ -31,7 +31,7 @@ impl Drop for Stopped {
 }
 
 /// Resumes children before their parents, for the reason in
-/// [`wait_for_stop`](crate::process_stat::wait_for_stop).
+/// [`signal_in_order`](crate::process_stat::signal_in_order).
 pub(super) struct StoppedFamily(pub(super) Vec<Stopped>);
 
 impl Drop for StoppedFamily {

@@ -2,9 +2,10 @@
 //! limit of a control group this needs no privileges, and also delays a node that is mostly idle.
 
 use crate::clock::open_family;
-use crate::process_stat::{ProcessStat, wait_for_stop};
+use crate::process_stat::{ProcessStat, signal_in_order};
 use crate::sys::signal_process;
 use nix::sys::signal::Signal;
+use std::convert::Infallible;
 use std::io;
 use std::os::fd::{AsFd, OwnedFd};
 use std::path::PathBuf;
@@ -29,26 +30,26 @@ pub(super) struct Throttle {
     keep_going: Option<Sender<()>>,
     thread: Option<JoinHandle<()>>,
     began: Instant,
-    /// For how long the kernel has shown the first process as stopped.
-    seen_stopped: Arc<Mutex<Duration>>,
+    /// See [`Self::cpu_share`].
+    share: Arc<Mutex<Option<f64>>>,
 }
 
 impl Throttle {
     /// Stops this process and its descendants for `stop` at a time.
     pub(super) fn start(pid: i32, stop: Duration) -> io::Result<Self> {
         let (keep_going, ended) = channel();
-        let (family, seen_stopped) = (open_family(pid)?, Arc::default());
-        let cycle = Cycle { pid, family, stop, ended, seen_stopped: Arc::clone(&seen_stopped) };
-        let began = Instant::now();
+        let (family, share, began) = (open_family(pid)?, Arc::default(), Instant::now());
+        let seen_stopped = Duration::ZERO;
+        let cycle =
+            Cycle { pid, family, stop, ended, began, seen_stopped, share: Arc::clone(&share) };
         let thread =
             std::thread::Builder::new().name("throttle".into()).spawn(|| cycle.repeat())?;
-        Ok(Self { keep_going: Some(keep_going), thread: Some(thread), began, seen_stopped })
+        Ok(Self { keep_going: Some(keep_going), thread: Some(thread), began, share })
     }
 
     /// The part of the time in which the node could run; nothing if it was never seen stopped.
     pub(super) fn cpu_share(&self) -> Option<f64> {
-        let stopped = *self.seen_stopped.lock().unwrap_or_else(PoisonError::into_inner);
-        (!stopped.is_zero()).then(|| 1.0 - stopped.div_duration_f64(self.began.elapsed()))
+        *self.share.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Waits for a first measurement, and says whether it shows an effect.
@@ -75,29 +76,40 @@ struct Cycle {
     family: Vec<(OwnedFd, PathBuf)>,
     stop: Duration,
     ended: Receiver<()>,
-    seen_stopped: Arc<Mutex<Duration>>,
+    began: Instant,
+    /// For how long the kernel has shown the first process as stopped.
+    seen_stopped: Duration,
+    share: Arc<Mutex<Option<f64>>>,
 }
 
 impl Cycle {
     fn repeat(mut self) {
         let mut searched = Instant::now();
-        loop {
-            self.stop_all();
+        for turns in 0_u64.. {
+            self.signal_all(Signal::SIGSTOP);
             let stopped = Instant::now();
             // The search takes its time while the node does not run.
             if searched.elapsed() > SEARCH_EVERY {
                 self.add_new_processes();
                 searched = Instant::now();
             }
-            let goes_on = self.keep_stopped(stopped);
-            self.continue_all();
+            let goes_on = self.keep_stopped(stopped, turns == 0);
+            self.signal_all(Signal::SIGCONT);
             if !goes_on || !self.wait((self.stop / STOPPED_PER_RUNNING).max(TURN_MIN)) {
                 return;
             }
+            self.publish_share();
         }
     }
 
-    fn keep_stopped(&self, since: Instant) -> bool {
+    /// Only whole cycles give the true share, but the first may last longer than a fault can wait.
+    fn publish_share(&self) {
+        let share = 1.0 - self.seen_stopped.div_duration_f64(self.began.elapsed());
+        *self.share.lock().unwrap_or_else(PoisonError::into_inner) =
+            (!self.seen_stopped.is_zero()).then_some(share);
+    }
+
+    fn keep_stopped(&mut self, since: Instant, is_first: bool) -> bool {
         let mut counted = since;
         while let Some(left) = self.stop.checked_sub(counted - since).filter(|it| !it.is_zero()) {
             if !self.wait(left.min(MEASURED_FOR / 2)) {
@@ -106,8 +118,10 @@ impl Cycle {
             let state = self.family.first().and_then(|(_, directory)| ProcessStat::read(directory));
             let before = std::mem::replace(&mut counted, Instant::now());
             if state.is_some_and(|it| matches!(it.state, 'T' | 't')) {
-                *self.seen_stopped.lock().unwrap_or_else(PoisonError::into_inner) +=
-                    counted - before;
+                self.seen_stopped += counted - before;
+            }
+            if is_first {
+                self.publish_share();
             }
         }
         true
@@ -125,20 +139,12 @@ impl Cycle {
         }
     }
 
-    /// See [`wait_for_stop`] for the order. A signal fails only for a process that has ended.
-    fn stop_all(&self) {
-        for (position, (process, directory)) in self.family.iter().enumerate() {
-            let may_be_parent = position + 1 < self.family.len();
-            if signal_process(process.as_fd(), Signal::SIGSTOP).is_ok() && may_be_parent {
-                wait_for_stop(directory);
-            }
-        }
-    }
-
-    fn continue_all(&self) {
-        for (process, _) in self.family.iter().rev() {
-            let _ = signal_process(process.as_fd(), Signal::SIGCONT);
-        }
+    /// A signal fails only for a process that has ended.
+    fn signal_all(&self, signal: Signal) {
+        let send = |(process, _): &&(OwnedFd, _)| {
+            Ok::<_, Infallible>(signal_process(process.as_fd(), signal).is_ok())
+        };
+        let Ok(()) = signal_in_order(&self.family, signal, |it| it.1.clone(), send);
     }
 
     /// Says whether the throttle is still wanted.

@@ -26,7 +26,7 @@ use std::process::{Child, ChildStdout, Command, Stdio};
 use std::time::{Duration, Instant};
 use targets_core::environment::Clock;
 use targets_linux::clock::{NodeClocks, Which};
-use targets_linux::process_stat::{ProcessStat, wait_for_stop};
+use targets_linux::process_stat::signal_in_order;
 
 /// The end of a login kills what has just been started, so an undo is tried again.
 const TRIES: u32 = 3;
@@ -135,30 +135,20 @@ pub(super) fn restart(selector: &Selector, running: &Running) -> Result<(), Stri
 
 /// Signals processes; those of another user through `sudo`.
 pub(super) fn signal(pids: &[i32], signal: Signal) -> Result<(), String> {
-    // See `wait_for_stop` for the order.
-    let mut pids = pids.to_vec();
-    pids.sort_by_cached_key(|pid| ProcessStat::of(pid).map(|it| (it.start_ticks, *pid)));
-    if signal == Signal::SIGCONT {
-        pids.reverse();
-    }
-    for pid in &pids {
-        match kill(Pid::from_raw(*pid), signal) {
-            Err(Errno::EPERM) => {
-                // Rules for sudo name signals as people do.
-                let name = signal.as_str().trim_start_matches("SIG");
-                match run_script(&format!("sudo -n kill -{name} {pid}")) {
-                    Err(error) if state_of(*pid).is_some() => return Err(error.to_string()),
-                    _ => {}
-                }
+    let send = |pid: &&i32| match kill(Pid::from_raw(**pid), signal) {
+        Ok(()) => Ok(true),
+        Err(Errno::ESRCH) => Ok(false),
+        Err(Errno::EPERM) => {
+            // Rules for sudo name signals as people do.
+            let name = signal.as_str().trim_start_matches("SIG");
+            match run_script(&format!("sudo -n kill -{name} {pid}")) {
+                Err(error) if state_of(**pid).is_some() => Err(error.to_string()),
+                sent => Ok(sent.is_ok()),
             }
-            Err(Errno::ESRCH) | Ok(()) => {}
-            Err(errno) => return Err(errno.desc().to_owned()),
         }
-        if signal == Signal::SIGSTOP {
-            wait_for_stop(format!("/proc/{pid}").as_ref());
-        }
-    }
-    Ok(())
+        Err(errno) => Err(errno.desc().to_owned()),
+    };
+    signal_in_order(pids, signal, |pid| format!("/proc/{pid}").into(), send)
 }
 
 /// Obeys until its input ends, and then undoes what is pending.
