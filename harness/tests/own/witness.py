@@ -191,6 +191,8 @@ def clocks():
         "wall, new program": lambda: float(subprocess.check_output(child)),
         "monotonic": time.monotonic,
         "monotonic, system call": lambda: reading(lambda: libc.syscall(SYS_CLOCK_GETTIME, 1, words)),
+        "monotonic, times": lambda: os.times().elapsed,
+        "monotonic, sysinfo": lambda: reading(lambda: libc.sysinfo(words)),
         "monotonic, boot time": lambda: time.clock_gettime(time.CLOCK_BOOTTIME),
     }
     return {name: read() - uptime() for name, read in ways.items()}

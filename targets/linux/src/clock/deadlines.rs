@@ -85,6 +85,8 @@ pub(super) fn has_deadline(call: &Call) -> bool {
         SYS_TIME,
         libc::SYS_adjtimex,
         libc::SYS_clock_adjtime,
+        libc::SYS_times,
+        libc::SYS_sysinfo,
     ];
     !readings.contains(&call.number)
 }

@@ -44,7 +44,7 @@ const ARCH_SET_FS: u32 = 0x1002;
 pub(super) fn filter(has_clocks: bool, has_disk: bool) -> Vec<Instruction> {
     let mut rules = if has_disk { sync_rules() } else { Vec::new() };
     match has_clocks {
-        true => rules.extend([deadline_rules(), time_rules()].concat()),
+        true => rules.extend([deadline_rules(), uptime_rules(), time_rules()].concat()),
         false => rules.push(answer(libc::SECCOMP_RET_ALLOW)),
     }
     rules
@@ -111,6 +111,19 @@ fn deadline_rules() -> Vec<Instruction> {
     let rules = rules.into_iter().flat_map(|(call, rule)| only_if(call as u32, rule));
     let rules = std::iter::once(load(NUMBER)).chain(rules).collect();
     [vec![load(ARCHITECTURE)], only_if(NATIVE, rules)].concat()
+}
+
+/// Tells of `times` and `sysinfo`. Other calls go on to the rules behind these.
+fn uptime_rules() -> Vec<Instruction> {
+    let (tell, next) = (5, 6);
+    vec![
+        load(ARCHITECTURE),
+        jump(1, libc::BPF_JEQ, NATIVE, 2, next),
+        load(NUMBER),
+        jump(3, libc::BPF_JEQ, libc::SYS_times as u32, tell, 4),
+        jump(4, libc::BPF_JEQ, libc::SYS_sysinfo as u32, tell, next),
+        answer(libc::SECCOMP_RET_USER_NOTIF),
+    ]
 }
 
 /// Tells of programs that begin, and of questions for the time that do not come from our

@@ -37,6 +37,9 @@ pub(super) fn now_ns(clock: nix::time::ClockId) -> i64 {
 /// The size of `struct timex`.
 pub(super) const TIMEX_BYTES: usize = size_of::<libc::timex>();
 
+/// The size of `struct sysinfo` in a 64-bit kernel.
+const SYSINFO_BYTES: usize = 112;
+
 /// Calls adjtimex(2) with modes that only read. Returns the state of the clock and the structure.
 pub(super) fn read_timex(modes: u32) -> nix::Result<(i64, [u8; TIMEX_BYTES])> {
     let mut timex = [0; TIMEX_BYTES];
@@ -44,6 +47,21 @@ pub(super) fn read_timex(modes: u32) -> nix::Result<(i64, [u8; TIMEX_BYTES])> {
     // SAFETY: the buffer has the size of the structure, and outlives the call.
     let state = unsafe { libc::syscall(libc::SYS_adjtimex, timex.as_mut_ptr()) };
     nix::errno::Errno::result(state).map(|state| (state, timex))
+}
+
+/// What times(2) returns: clock ticks since some moment.
+pub(super) fn read_ticks() -> i64 {
+    // SAFETY: Linux allows a null pointer, and then stores nothing.
+    unsafe { libc::syscall(libc::SYS_times, std::ptr::null_mut::<libc::tms>()) }
+}
+
+/// The `struct sysinfo` of sysinfo(2), which begins with the uptime in seconds.
+pub(super) fn read_sysinfo() -> nix::Result<[u8; SYSINFO_BYTES]> {
+    // The structure of a C library may have more padding than the kernel's.
+    let mut info = [0; SYSINFO_BYTES];
+    // SAFETY: the buffer has the size of the kernel's structure, and outlives the call.
+    let result = unsafe { libc::syscall(libc::SYS_sysinfo, info.as_mut_ptr()) };
+    nix::errno::Errno::result(result).map(|_| info)
 }
 
 /// A descriptor of a process, or of one of its threads (Linux 6.9).

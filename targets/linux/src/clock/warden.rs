@@ -20,8 +20,9 @@ use super::filter::{STARTUP_CALLS, SYS_OPEN, filter};
 use super::memory::{Both, Layout, Memory};
 use super::syncs::{self, SyncTarget};
 use super::sys::calls::{self, Call};
-use super::sys::{read_timex, timers};
-use super::{NodeClocks, shown_ns, with_advice};
+use super::sys::{MONOTONIC, now_ns, read_sysinfo, read_ticks, read_timex, timers};
+use super::{NodeClocks, Which, shown_ns, with_advice};
+use crate::process_stat::ProcessStat;
 use crate::sys::between_fork_and_exec;
 use nix::libc;
 use nix::poll::{PollFd, PollFlags, ppoll};
@@ -32,8 +33,16 @@ use std::os::fd::{AsFd, BorrowedFd, OwnedFd};
 use std::os::unix::fs::FileExt;
 use std::os::unix::net::UnixStream;
 use std::process::Command;
-use std::sync::Arc;
+use std::sync::{Arc, LazyLock};
 use targets_core::threads;
+
+/// The unit of times(2).
+const TICK_NS: i64 = 10_000_000;
+
+/// What times(2) gave when the monotonic clock was at zero. It is rounded up, so that the first
+/// answer of a fault is not behind the kernel's last one.
+static TICKS_AT_ZERO: LazyLock<i64> =
+    LazyLock::new(|| read_ticks() + 1 - now_ns(MONOTONIC) / TICK_NS);
 
 /// Gives whatever this command starts these clocks from its first instruction on, and lets its
 /// `sync` and `syncfs` reach this disk.
@@ -124,6 +133,9 @@ impl Warden {
                         note_untranslated(name);
                     }
                 }
+                Ok(Some(call)) if matches!(call.number, libc::SYS_times | libc::SYS_sysinfo) => {
+                    calls::answer(self.listener(), &call, self.tell_uptime(&call));
+                }
                 Ok(Some(call)) => calls::answer(self.listener(), &call, self.tell_time(&call)),
                 Ok(None) => {}
                 Err(_) => return,
@@ -211,6 +223,27 @@ impl Warden {
         self.store(call, place, &time).map(|()| 0)
     }
 
+    /// Answers `times` or `sysinfo`, whose times follow the monotonic clock.
+    fn tell_uptime(&self, call: &Call) -> Option<i64> {
+        let (clocks, place) = (self.clocks.state().clocks()?, call.arguments[0]);
+        if clocks[Which::All as usize].is_true_from(now_ns(MONOTONIC)) {
+            return None;
+        }
+        if call.number == libc::SYS_sysinfo {
+            let uptime_ns = shown_ns(&clocks, libc::CLOCK_BOOTTIME)?.cast_unsigned();
+            let mut info = read_sysinfo().ok()?;
+            *info.first_chunk_mut()? = uptime_ns.div_ceil(1_000_000_000).to_ne_bytes();
+            return self.store(call, place, &info).map(|()| 0);
+        }
+        if place != 0 {
+            let used = ProcessStat::read(&process_of(call)?.folder)?;
+            let [user, children] = used.user_ticks;
+            let times = [user, used.cpu_ticks - user, children, used.children_cpu_ticks - children];
+            self.store(call, place, times.map(u64::to_ne_bytes).as_flattened())?;
+        }
+        Some(*TICKS_AT_ZERO + shown_ns(&clocks, libc::CLOCK_MONOTONIC)? / TICK_NS)
+    }
+
     /// Answers a call of the `adjtimex` family that only reads. Others go to the kernel.
     fn tell_timex(&self, call: &Call, place: u64, clocks: &Both) -> Option<i64> {
         let modes = timers::read(call.thread, place).map(u32::from_ne_bytes);
@@ -229,15 +262,18 @@ impl Warden {
     /// Stores an answer where the caller wants it. What cannot be stored is left to the kernel,
     /// which says what is wrong.
     fn store(&self, call: &Call, place: u64, bytes: &[u8]) -> Option<()> {
-        let process =
-            Process::new(call.thread).or_else(|_| Process::of_thread(call.thread)).ok()?;
-        let memory = OpenOptions::new().write(true).open(process.folder.join("mem")).ok()?;
+        let memory =
+            OpenOptions::new().write(true).open(process_of(call)?.folder.join("mem")).ok()?;
         // Only now is it sure whose memory that is.
         if !calls::still_waits(self.listener(), call) {
             return None;
         }
         memory.write_all_at(bytes, place).ok()
     }
+}
+
+fn process_of(call: &Call) -> Option<Process> {
+    Process::new(call.thread).or_else(|_| Process::of_thread(call.thread)).ok()
 }
 
 fn is_further_thread(thread: i32) -> bool {
