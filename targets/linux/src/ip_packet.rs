@@ -4,6 +4,7 @@
 use std::fmt;
 use std::net::{IpAddr, SocketAddr};
 
+pub const ICMP: u8 = 1;
 pub const TCP: u8 = 6;
 pub const UDP: u8 = 17;
 pub const ICMPV6: u8 = 58;
@@ -26,7 +27,7 @@ pub struct IpPacket<'a> {
     pub transport: &'a [u8],
 }
 
-/// The two ends of a TCP segment or a UDP datagram.
+/// The two ends of a packet. Only TCP and UDP have ports; those of other protocols are 0.
 #[derive(
     Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, serde::Serialize, serde::Deserialize,
 )]
@@ -38,8 +39,12 @@ pub struct Flow {
 
 impl fmt::Display for Flow {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let protocol = if self.protocol == TCP { "TCP" } else { "UDP" };
-        write!(f, "{protocol} from {} to {}", self.from, self.to)
+        let Self { protocol, from, to } = self;
+        match *protocol {
+            TCP => write!(f, "TCP from {from} to {to}"),
+            UDP => write!(f, "UDP from {from} to {to}"),
+            _ => write!(f, "IP protocol {protocol} from {} to {}", from.ip(), to.ip()),
+        }
     }
 }
 
@@ -113,13 +118,10 @@ impl<'a> IpPacket<'a> {
         self.protocol == ICMPV6 && has_type
     }
 
-    /// Its protocol and its ends, for people.
-    pub fn describe(&self) -> String {
-        let Self { source, destination, protocol, .. } = self;
-        match self.flow() {
-            Some(flow) => flow.to_string(),
-            None => format!("IP protocol {protocol} from {source} to {destination}"),
-        }
+    /// Its flow, whatever its protocol.
+    pub fn ends(&self) -> Flow {
+        let (from, to) = ((self.source, 0).into(), (self.destination, 0).into());
+        self.flow().unwrap_or(Flow { protocol: self.protocol, from, to })
     }
 }
 
@@ -171,7 +173,7 @@ mod tests {
         ) {
             let bytes = [&[version], &rest[..]].concat();
             if let Some(packet) = IpPacket::parse(&bytes) {
-                prop_assert!(!packet.describe().is_empty());
+                prop_assert!(!packet.ends().to_string().is_empty());
                 prop_assert!(bytes.ends_with(packet.payload().unwrap_or_default()));
             }
         }

@@ -26,7 +26,10 @@ use std::time::{Duration, Instant};
 pub(crate) type Mac = [u8; 6];
 
 /// The loopback interface is the first of every network namespace.
-pub(crate) const LOOPBACK_INDEX: i32 = 1;
+pub const LOOPBACK_INDEX: i32 = 1;
+
+/// The query for a table of sockets.
+pub(crate) const SOCK_DIAG_BY_FAMILY: u16 = 20;
 
 const HEADER_BYTES: usize = 16;
 /// The size of struct ifinfomsg.
@@ -175,13 +178,18 @@ impl NetlinkSocket {
 
 /// An attribute of a message that describes a link.
 fn link_attribute<const BYTES: usize>(message: &[u8], kind: u16) -> Option<[u8; BYTES]> {
-    let mut attributes = message.get(HEADER_BYTES + INTERFACE_BYTES..)?;
+    find_attribute(message.get(HEADER_BYTES + INTERFACE_BYTES..)?, kind)?.first_chunk().copied()
+}
+
+/// The value of the first attribute of this kind.
+pub(crate) fn find_attribute(mut attributes: &[u8], kind: u16) -> Option<&[u8]> {
     loop {
         let field = |at: usize| Some(u16::from_ne_bytes(*attributes.get(at..)?.first_chunk()?));
+        let length = usize::from(field(0)?).max(4);
         if field(2)? == kind {
-            return attributes.get(4..)?.first_chunk().copied();
+            return attributes.get(4..length);
         }
-        attributes = attributes.get(usize::from(field(0)?).max(4).next_multiple_of(4)..)?;
+        attributes = attributes.get(length.next_multiple_of(4)..)?;
     }
 }
 

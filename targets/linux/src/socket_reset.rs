@@ -1,11 +1,10 @@
 //! Closes every TCP socket of a network namespace, also those that no process holds any more. See
 //! sock_diag(7).
 
-use crate::netlink::{Batch, NetlinkSocket};
+use crate::netlink::{Batch, NetlinkSocket, SOCK_DIAG_BY_FAMILY};
 use nix::errno::Errno;
 use std::io;
 
-const SOCK_DIAG_BY_FAMILY: u16 = 20;
 const SOCK_DESTROY: u16 = 21;
 /// Where `struct inet_diag_msg` has the `struct inet_diag_sockid`.
 const SOCKET_ID: std::ops::Range<usize> = 4..52;

@@ -32,10 +32,15 @@ impl Staging {
     }
 
     fn start_witnesses(&mut self) {
+        self.start_services("witness.py");
+    }
+
+    /// Starts a program that serves as the witness does.
+    fn start_services(&mut self, program: &str) {
         let system = "[roles.n]\ncount = 3\nport = 8080\nruns = 'port:8080'\nrestart = 'true'";
         describe(self.folder.path(), system);
         for (number, host) in (1..).zip(HOSTS) {
-            self.start_server(host, &format!("python3 witness.py n-{number}"));
+            self.start_server(host, &format!("python3 {program} n-{number}"));
             let connect = "python3 -c __import__('socket').create_connection(('::1',8080))";
             let mut command = super::existing_service::on(host, connect);
             let command = std::cell::RefCell::new(&mut command);
@@ -126,4 +131,61 @@ echo 'cut, then healed'"#
     let (_, text) =
         staging.run(&["exec", "--safe", "--on", "ssh:hosts.toml", "--", "sh", "-c", &script]);
     assert!(text.contains("\ncut, then healed\n"), "{text}");
+}
+
+/// Witnesses of which the first also sends the second UDP and the IP protocol 253. That one logs the
+/// latter, for as long as it hears it.
+fn start_senders(staging: &mut Staging) {
+    let program = r#"
+import contextlib, socket, sys, threading, time
+raw = socket.socket(socket.AF_INET, socket.SOCK_RAW, 253)
+udp = socket.socket(socket.AF_INET, socket.SOCK_DGRAM)
+udp.bind(("", 9001))
+def send():
+    while time.sleep(0.002) is None:
+        for out, host in (raw, "10.98.0.3"), (udp, "10.98.0.3"), (udp, "10.97.0.3"):
+            with contextlib.suppress(OSError):
+                out.sendto(b"alive", (host, 9001))
+def receive():
+    with open("heard", "wb", buffering=0) as log:
+        while True:
+            log.write(raw.recv(1))
+task = {"n-1": send, "n-2": receive}.get(sys.argv[1])
+threading.Thread(target=task, daemon=True).start()
+exec(open("witness.py").read(), {})
+"#;
+    staging.write("sender.py", program);
+    staging.start_services("sender.py");
+}
+
+fn isolate_first_during(staging: &Staging, script: &str) -> (i32, String) {
+    let program = env!("CARGO_BIN_EXE_tribunal");
+    let script =
+        format!("set -ex; {program} do 'isolate n-1'; {script}; sleep 1; {program} do heal");
+    staging.run(&["exec", "--safe", "--on", "ssh:hosts.toml", "--", "sh", "-c", &script])
+}
+
+#[test]
+fn a_protocol_without_ports_is_cut_or_makes_the_run_unknown() {
+    let Some(mut staging) = set_up("faults = ['links']") else { return };
+    start_senders(&mut staging);
+    let is_silent = "sleep 1; cp heard before; test -s before; sleep 1; cmp heard before";
+    let (code, text) = isolate_first_during(&staging, is_silent);
+    assert_eq!(code, 0, "{text}");
+    staging
+        .write("hosts.toml", "hosts = ['a', 'b', 'c']\nfaults = ['links']\nports = [8080, 9001]");
+    let (code, text) = isolate_first_during(&staging, "true");
+    assert!(code == 2 && text.contains("by IP protocol 253 from 10.98.0.2"), "{text}");
+}
+
+#[test]
+fn what_is_sent_from_a_new_address_before_it_is_cut_makes_the_run_unknown() {
+    let Some(mut staging) = set_up("faults = ['links']") else { return };
+    start_senders(&mut staging);
+    let [isolated, peer] = [HOSTS[0], HOSTS[1]].map(namespace);
+    let gain = format!(
+        "ip -n {peer} addr add 10.97.0.3/24 dev eth0; ip -n {isolated} addr add 10.97.0.2/24 dev eth0"
+    );
+    let (code, text) = isolate_first_during(&staging, &gain);
+    assert!(code == 2 && text.contains("by UDP from 10.97.0.2"), "{text}");
 }

@@ -15,6 +15,7 @@ pub mod attachment;
 mod fabric;
 mod offload;
 pub(crate) mod packet;
+mod relays;
 pub mod table;
 pub mod taps;
 mod tcp;

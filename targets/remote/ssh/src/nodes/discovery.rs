@@ -6,6 +6,7 @@ use std::collections::BTreeSet;
 use std::fs;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::os::unix::fs::MetadataExt;
+use targets_linux::ip_packet::{ICMP, ICMPV6, TCP, UDP};
 use targets_linux::process_stat::ProcessStat;
 
 /// The kernel keeps so many bytes of a process's name.
@@ -208,6 +209,27 @@ fn socket(line: &str, is_tcp: bool) -> Option<Socket> {
     })
 }
 
+/// The IP protocols without ports for which this host has sockets, each with the socket's inode.
+pub(super) fn portless_sockets() -> Vec<(u8, u64)> {
+    let tables = ["raw", "raw6", "icmp", "icmp6", "sctp/eps"].into_iter().flat_map(|name| {
+        let text = fs::read_to_string(format!("/proc/self/net/{name}")).unwrap_or_default();
+        Vec::from_iter(text.lines().filter_map(|line| portless_socket(name, line)))
+    });
+    tables.filter(|(protocol, _)| ![TCP, UDP].contains(protocol)).collect()
+}
+
+fn portless_socket(table: &str, line: &str) -> Option<(u8, u64)> {
+    let fields = Vec::from_iter(line.split_whitespace());
+    let (protocol, inode) = match table {
+        "icmp" => (ICMP, 9),
+        "icmp6" => (ICMPV6, 9),
+        "sctp/eps" => (libc::IPPROTO_SCTP as u8, 7),
+        // A raw socket has its protocol in place of a port.
+        _ => (u8::from_str_radix(fields.get(1)?.split_once(':')?.1, 16).ok()?, 9),
+    };
+    Some((protocol, fields.get(inode)?.parse().ok()?))
+}
+
 /// Identifies a process's network namespace. Unlike `/proc/PID/ns/net`, this can be read for the
 /// processes of other users.
 fn network_namespace(process: &str) -> Option<u64> {
@@ -245,9 +267,19 @@ pub(super) fn accepts(address: SocketAddr) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use super::{DiscoveryError, processes, socket};
+    use super::{DiscoveryError, portless_socket, processes, socket};
     use std::io::{BufRead, BufReader};
     use std::process::{Child, Command, Stdio};
+
+    #[test]
+    fn a_socket_without_a_port_has_its_protocol() {
+        let raw =
+            "112: 00000000:0070 00000000:0000 07 00000000:00000000 00:00000000 00000000 0 0 77 2";
+        assert_eq!(portless_socket("raw", raw), Some((112, 77)));
+        assert_eq!(portless_socket("sctp/eps", "0 0 2 10 29 9000 0 77 10.0.0.1"), Some((132, 77)));
+        let heading = "ENDPT SOCK STY SST HBKT LPORT UID INODE LADDRS";
+        assert_eq!(portless_socket("sctp/eps", heading), None);
+    }
 
     #[test]
     fn a_process_tree_is_one_service_and_two_trees_are_refused() {

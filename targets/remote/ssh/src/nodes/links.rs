@@ -15,7 +15,7 @@
 //! passes the queue over when nobody listens, so that both end with it: packets go as before. The
 //! process ends when its input does.
 
-use super::crossings::{Owner, PassedFlows, Port, owners};
+use super::crossings::{Owner, Passage, PassedFlows, Port, exclusive_protocols, owners};
 use super::discovery::{listening_ports, sockets};
 use super::link_table::{LinkTable, QUEUE};
 use super::probes::now_ns;
@@ -127,7 +127,7 @@ impl Helper {
         self.ask(&Order::Ports(pids.to_vec()))
     }
 
-    pub(super) fn take_passed_flows(&mut self) -> Result<Vec<(usize, Flow)>, String> {
+    pub(super) fn take_passed_flows(&mut self) -> Result<Vec<(Passage, Flow)>, String> {
         self.ask(&Order::TakePassedFlows)
     }
 
@@ -260,6 +260,8 @@ struct Packets {
     part: Option<Part>,
     /// Where the node listens. Other programs' packets are never touched.
     service_ports: BTreeSet<u16>,
+    /// The other IP protocols that only the node uses.
+    service_protocols: BTreeSet<u8>,
     /// Looks for new ports of a pod. The kernel walks the whole machine's connection table for
     /// that, which must delay neither packets nor the nemesis.
     port_scan: Option<JoinHandle<Vec<u16>>>,
@@ -293,6 +295,7 @@ impl Packets {
             queue,
             part: None,
             service_ports: BTreeSet::new(),
+            service_protocols: BTreeSet::new(),
             port_scan: None,
             ways,
             addresses: Vec::new(),
@@ -358,6 +361,7 @@ impl Packets {
         };
         senders.extend(part.clients.filter(|_| is_touched(part.nodes.len())));
         self.addresses = links.addresses;
+        let known_sources = links.reported_addresses.map(BTreeSet::from_iter);
         let asked: Vec<Link> = links.from.into_iter().chain([to_clients]).chain(links.to).collect();
         if asked.len() != self.ways.len() || self.addresses.len() > part.nodes.len() {
             return Err(format!("got {} links, expected {}", asked.len(), self.ways.len()));
@@ -365,13 +369,14 @@ impl Packets {
         std::thread::sleep(left);
         self.table
             .iter()
-            .try_for_each(|it| it.fill(&senders, &receivers))
+            .try_for_each(|it| it.fill(&senders, &receivers, known_sources.as_ref()))
             .map_err(|error| error.to_string())?;
         // A restart may have given it other ports. While it is down, the last ones stay.
         let are_listed = part.running.as_ref().is_some_and(|service| !service.ports.is_empty());
         if !are_listed && asked.iter().any(|link| !link.is_clear()) {
             if part.pod.is_none() {
                 self.service_ports.extend(listening_ports(pids));
+                self.service_protocols = exclusive_protocols(pids);
             } else if self.port_scan.is_none() {
                 self.port_scan = std::thread::Builder::new().spawn(ports_of_pod).ok();
             }
@@ -427,7 +432,7 @@ impl Packets {
     }
 
     fn take(&mut self, mut message: Message) {
-        let Some((at, is_probe)) = self.way_of(message.get_payload()) else {
+        let Some((at, is_probe)) = self.way_of(&message) else {
             message.set_verdict(Verdict::Accept);
             let _ = self.queue.verdict(message);
             return;
@@ -466,8 +471,13 @@ impl Packets {
     }
 
     /// The link of a packet, and whether it is a probe; nothing for one that is not the run's.
-    fn way_of(&mut self, packet: &[u8]) -> Option<(usize, bool)> {
-        let packet = IpPacket::parse(packet).filter(|it| !it.is_neighbour_discovery())?;
+    fn way_of(&mut self, message: &Message) -> Option<(usize, bool)> {
+        let packet =
+            IpPacket::parse(message.get_payload()).filter(|it| !it.is_neighbour_discovery())?;
+        if i32::from(message.get_hook()) == libc::NF_INET_LOCAL_OUT {
+            self.passed_flows.record(Passage::Sent, &packet);
+            return None;
+        }
         let is_pod = self.part.as_ref()?.pod.is_some();
         if is_pod { self.way_in_pod(&packet) } else { self.way_on_host(&packet) }
     }
@@ -495,7 +505,7 @@ impl Packets {
     }
 
     fn way_on_host(&mut self, packet: &IpPacket<'_>) -> Option<(usize, bool)> {
-        let Flow { protocol, from, to } = packet.flow()?;
+        let Flow { protocol, from, to } = packet.ends();
         let Part { nodes, node, clients, .. } = self.part.as_ref()?;
         let (nodes, me) = (nodes.len(), usize::from(node.0));
         let peer = self.node_of(from.ip()).filter(|it| *it != me);
@@ -518,15 +528,20 @@ impl Packets {
                 || part.ports.get(peer).is_some_and(|ports| ports.contains(&theirs.port()))
                 || part.running.is_none() && self.service_ports.contains(&theirs.port())
         };
-        let is_of_service = ours.port() == own_port
-            || self.service_ports.contains(&ours.port())
-            || peer.is_some_and(is_of_peer);
+        let is_of_service = match packet.flow() {
+            Some(_) => {
+                ours.port() == own_port
+                    || self.service_ports.contains(&ours.port())
+                    || peer.is_some_and(is_of_peer)
+            }
+            None => self.service_protocols.contains(&protocol),
+        };
         let is_protected = [from, to].iter().any(|it| part.never.contains(&it.ip()));
         if (is_probe || is_of_service) && !is_protected {
             return Some((way, is_probe));
         }
         if let Some(peer) = peer.filter(|it| self.ways[*it].link.drop && !is_probe) {
-            self.passed_flows.record(peer, packet);
+            self.passed_flows.record(Passage::Received(peer), packet);
         }
         None
     }

@@ -4,7 +4,7 @@
 //! All of them change their links at the same moment, which the controller translates into the time
 //! of each host's own clock.
 
-use super::crossings::{Owner, Port, is_of_service};
+use super::crossings::{Owner, Passage, Port, is_of_service};
 use super::line::Line;
 use super::pod::PodAgent;
 use super::probes::{Probes, now_ns};
@@ -42,7 +42,7 @@ pub struct Network {
     lines: Vec<Option<Arc<Line>>>,
     /// Whether the nodes are existing pods.
     has_pods: bool,
-    /// The addresses of each node, beginning with the one at which the run reaches it.
+    /// The addresses that each node has reported, after the one at which the run reaches it.
     addresses: Vec<Vec<IpAddr>>,
     /// The links while any has a fault, and when the hosts were last asked for their addresses.
     faulty_links: Option<(LinkMatrix, Instant)>,
@@ -91,23 +91,29 @@ impl Network {
         self.addresses = addresses;
     }
 
-    /// Asks the hosts for all their addresses, which a failover may have moved. One that several
-    /// hosts have, such as that of a container bridge, stands for none of them.
+    /// Asks the hosts for all their addresses, which a failover may have moved.
     fn learn_addresses(&mut self) -> Result<(), String> {
-        let mut reported = self.addresses.clone();
-        for (known, answer) in reported.iter_mut().zip(self.ask_all(|_| Order::ListAddresses)) {
-            if let Some(Answer::Addresses(addresses)) = answer? {
+        let answers = Result::<Vec<_>, _>::from_iter(self.ask_all(|_| Order::ListAddresses))?;
+        for (known, answer) in self.addresses.iter_mut().zip(answers) {
+            if let Some(Answer::Addresses(addresses)) = answer {
                 known.truncate(1);
                 known.extend(addresses);
             }
         }
-        let has_one_host =
-            |address: &&IpAddr| reported.iter().filter(|it| it.contains(address)).count() == 1;
-        for (known, all) in self.addresses.iter_mut().zip(&reported) {
-            known.truncate(1);
-            known.extend(all[1..].iter().filter(has_one_host));
-        }
         Ok(())
+    }
+
+    /// The addresses that stand for each node. One that several hosts have, such as that of a
+    /// container bridge, stands for none of them.
+    fn distinct_addresses(&self) -> Vec<Vec<IpAddr>> {
+        let has_one_host = |address: &&IpAddr| {
+            self.addresses.iter().filter(|it| it.contains(address)).count() == 1
+        };
+        let of_node = |all: &Vec<IpAddr>| {
+            let distinct = all.iter().skip(1).filter(has_one_host);
+            all.first().into_iter().chain(distinct).copied().collect()
+        };
+        self.addresses.iter().map(of_node).collect()
     }
 
     /// Extends the current faults to the addresses that hosts have gained since they began.
@@ -127,11 +133,28 @@ impl Network {
     }
 
     /// See [`super::crossings`]. A host that does not answer is reported as lost.
-    pub(crate) fn take_crossings(&self) -> Vec<Crossing> {
+    pub(crate) fn take_crossings(&mut self) -> Vec<Crossing> {
+        // The receiver of a flow may have gained its address since the hosts were last asked.
+        let told = self.addresses.clone();
+        let _ = self.learn_addresses();
+        let addresses = self.distinct_addresses();
+        self.addresses = told;
         let mut flows = Vec::new();
-        for (to, answer) in self.ask_all(|_| Order::TakePassedFlows).into_iter().enumerate() {
-            if let Ok(Some(Answer::Flows(passed))) = answer {
-                flows.extend(passed.into_iter().map(|(from, flow)| (from, to, flow)));
+        for (host, answer) in self.ask_all(|_| Order::TakePassedFlows).into_iter().enumerate() {
+            let Ok(Some(Answer::Flows(passed))) = answer else { continue };
+            for (passage, flow) in passed {
+                let receives = |to: &usize| {
+                    *to != host
+                        && (flow.to.ip().is_multicast() || addresses[*to].contains(&flow.to.ip()))
+                };
+                match passage {
+                    Passage::Received(from) => flows.push((from, host, flow)),
+                    Passage::Sent => {
+                        flows.extend(
+                            (0..addresses.len()).filter(receives).map(|to| (host, to, flow)),
+                        );
+                    }
+                }
             }
         }
         let ends = flows.iter().flat_map(|(from, to, it)| {
@@ -202,6 +225,7 @@ impl Network {
             self.learn_addresses()?;
         }
         let at_ns = now_ns() + AGREED_AFTER.as_nanos() as u64;
+        let addresses = self.distinct_addresses();
         let answers = self.ask_all(|at| {
             let me = Endpoint::Node(NodeId(at as u8));
             let from = matrix.endpoints().map(|from| match from == me {
@@ -209,13 +233,16 @@ impl Network {
                 false => *matrix.link(from, me),
             });
             let peers = matrix.endpoints().filter(|it| self.has_pods && *it != Endpoint::Clients);
+            let is_cut_off = matrix.touched().any(|(from, _, link)| from == me && link.drop);
             let links = Links {
                 from: from.collect(),
                 to_clients: *matrix.link(me, Endpoint::Clients),
                 to: peers
                     .map(|to| if to == me { Link::default() } else { *matrix.link(me, to) })
                     .collect(),
-                addresses: self.addresses.clone(),
+                addresses: addresses.clone(),
+                reported_addresses: (is_cut_off && !self.has_pods)
+                    .then(|| self.addresses[at].clone()),
             };
             let at_ns = at_ns.saturating_add_signed(self.ahead_ns[at].unwrap_or(0));
             Order::SetLinks { at_ns, links }

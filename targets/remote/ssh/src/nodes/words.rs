@@ -1,6 +1,6 @@
 //! What a controller and a host say to each other: a line of JSON each.
 
-use super::crossings::{Owner, Port};
+use super::crossings::{Owner, Passage, Port};
 use crate::{Grants, Host, Hosts, Running};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
@@ -255,6 +255,9 @@ pub(super) struct Links {
     /// The addresses of each node, beginning with that of its probes.
     #[serde(default)]
     pub(super) addresses: Vec<Vec<IpAddr>>,
+    /// While a link from this host is cut, all addresses that it has reported.
+    #[serde(default)]
+    pub(super) reported_addresses: Option<Vec<IpAddr>>,
 }
 
 /// What a host says.
@@ -286,8 +289,7 @@ pub(super) enum Answer {
     /// From everybody, by position, and to the clients.
     Counters(Vec<Counted>),
     Addresses(Vec<IpAddr>),
-    /// Each with the position of its sender.
-    Flows(Vec<(usize, Flow)>),
+    Flows(Vec<(Passage, Flow)>),
     Owners(Vec<Owner>),
     /// The node's data directory.
     Begun(String),
