@@ -26,46 +26,31 @@ fn nodes_that_share_a_unix_socket_are_not_partitioned() {
     if !require_python_servers() {
         return;
     }
-    let node = r#"
-import os, socket, sys, threading, time
-name, kind, data = sys.argv[1:4]
-del sys.argv[2:]
-file = os.path.abspath(os.path.join(data if kind == "private" else ".", "link"))
-link = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM if kind == "lasting" else socket.SOCK_DGRAM)
-link.setblocking(kind == "lasting")
-def send():
-    while True:
-        try:
-            link.sendto(b"x", file)
-        except OSError:
-            pass
-        time.sleep(0.01)
-if name == "n-1":
-    link.bind(file)
-if kind != "lasting":
-    if name == ("n-1" if kind == "private" else "n-2"):
-        threading.Thread(target=send, daemon=True).start()
-elif name == "n-1":
-    link.listen()
-    link = link.accept()
-elif name == "n-2":
-    while link.connect_ex(file):
-        time.sleep(0.05)
-exec(open("witness.py").read())
-"#;
     let program = env!("CARGO_BIN_EXE_tribunal");
     let script = format!("{program} do 'isolate n-1' && sleep 1 && {program} do heal");
-    for (kind, is_shared) in [("lasting", true), ("datagram", true), ("private", false)] {
+    let shared = ["lasting", "connected", "short", "datagram", "relative", "late", "on-disk"];
+    for kind in shared.into_iter().chain(["own", "same-path"]) {
         let directory = tempfile::tempdir().unwrap();
-        std::fs::write(directory.path().join("linked.py"), node).unwrap();
-        let start = format!("python3 linked.py {{name}} {kind} {{data}}");
+        std::fs::write(directory.path().join("linked.py"), include_str!("../own/unix_peer.py"))
+            .unwrap();
+        let start = format!("python3 linked.py {{name}} {kind} {{data}} .");
         describe(
             directory.path(),
             &format!("[roles.n]\ncount = 3\nport = 8080\nstart = '{start}'"),
         );
+        let script = match kind {
+            "late" => script.replace("sleep 1", &format!("{program} do 'restart n-1' && sleep 1")),
+            "same-path" => script.replace("sleep 1", &format!("{program} do 'restart n-2'")),
+            "on-disk" if !require_fuse() => continue,
+            "on-disk" => {
+                script.replace("sleep 1", &format!("sleep 1 && {program} do 'power-off n-1'"))
+            }
+            _ => script.clone(),
+        };
         let (code, text) = tribunal(directory.path(), &["exec", "--", "sh", "-c", &script]);
+        let is_shared = shared.contains(&kind);
         assert_eq!(text.contains("by the Unix socket"), is_shared, "{kind}: {text}");
-        assert!(code == 2 || !is_shared, "{kind}: {text}");
+        assert_eq!(code, if is_shared { 2 } else { 0 }, "{kind}: {text}");
     }
 }
 

@@ -12,6 +12,7 @@
 //!   disk        a file system that loses what was not synced
 //!   nursery     the thread that forks nodes; relatives: the processes that they start
 //!   child_watch how those processes end
+//!   unix_sockets   the Unix sockets of a process, and who uses their files
 //!   refusal     why the machine refuses a mechanism, and how to allow it
 //! ```
 
@@ -40,6 +41,7 @@ pub(crate) mod relatives;
 mod socket_reset;
 pub mod switch;
 pub mod sys;
+mod unix_sockets;
 
 pub use clock::{may_have_missed_syncs, report_syncs};
 pub use process_events::receives_process_events;

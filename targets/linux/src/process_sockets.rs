@@ -1,9 +1,8 @@
 //! The sockets of a process, from `/proc`. They tell a server from a helper beside it.
 
-use crate::clock::open_process;
 use crate::process_stat::ProcessStat;
 use crate::relatives::is_ours;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::fs;
 use std::path::PathBuf;
 
@@ -13,11 +12,7 @@ const LISTENING: &str = "0A";
 /// Its flags in `/proc/net/unix`.
 const UNIX_LISTENING: &str = "00010000";
 
-/// The type of a datagram socket there.
-const UNIX_DATAGRAM: &str = "0002";
-
-/// The states of a socket there.
-const UNIX_UNCONNECTED: &str = "01";
+/// The state of a connected socket there.
 const UNIX_CONNECTED: &str = "03";
 
 /// The inodes of some of the sockets that a process holds.
@@ -79,52 +74,6 @@ pub fn connected_socket_files() -> BTreeSet<PathBuf> {
     files
 }
 
-/// The Unix sockets that connect two of these processes' network namespaces, as the position of the
-/// caller, that of the server, and the path. No link fault reaches such a connection.
-pub(crate) fn unix_connections_between(processes: &[Option<i32>]) -> Vec<(usize, usize, PathBuf)> {
-    let network_of = |id: i32| fs::read_link(format!("/proc/{id}/ns/net")).ok();
-    let ids = Vec::from_iter(processes.iter().map(|pid| Some(open_process((*pid)?).ok()?.1)));
-    // The kernel lists both ends of a connection in the namespace of its caller.
-    let mut accepted = BTreeMap::new();
-    for (caller, id) in ids.iter().enumerate().filter_map(|(at, id)| Some((at, (*id)?))) {
-        let table = fs::read_to_string(format!("/proc/{id}/net/unix")).unwrap_or_default();
-        accepted.extend(table.lines().filter_map(|line| {
-            let inode: u64 = line.split_ascii_whitespace().nth(6)?.parse().ok()?;
-            Some((inode, (caller, parse_connected_file(line)?)))
-        }));
-    }
-    if accepted.is_empty() {
-        return Vec::new();
-    }
-    let networks = Vec::from_iter(ids.iter().map(|id| network_of((*id)?)));
-    let entries = fs::read_dir("/proc").into_iter().flatten().flatten();
-    let mut connections = Vec::new();
-    for id in entries.filter_map(|it| it.file_name().to_str()?.parse::<i32>().ok()) {
-        let network = network_of(id);
-        let Some(server) = networks.iter().position(|it| it.is_some() && *it == network) else {
-            continue;
-        };
-        let held = socket_inodes(id).into_iter().filter_map(|inode| accepted.get(&inode));
-        let foreign = held.filter(|(caller, _)| networks[*caller] != network);
-        connections.extend(foreign.map(|(caller, path)| (*caller, server, path.clone())));
-    }
-    connections
-}
-
-/// The files to which Unix sockets are bound in the network namespace of a process.
-pub(crate) fn socket_files(process: i32) -> BTreeSet<PathBuf> {
-    let table = fs::read_to_string(format!("/proc/{process}/net/unix")).unwrap_or_default();
-    let lines = table.lines().filter(|line| !is_accepted(line));
-    lines.filter_map(|line| Some(format!("/{}", line.split_once(" /")?.1).into())).collect()
-}
-
-/// Whether a line of `/proc/net/unix` is one end of a connection. A datagram socket is shown as
-/// connected once somebody has connected to it.
-fn is_accepted(line: &str) -> bool {
-    let mut fields = line.split_ascii_whitespace();
-    fields.nth(4) != Some(UNIX_DATAGRAM) && fields.next() != Some(UNIX_UNCONNECTED)
-}
-
 /// A socket that a server has accepted bears the path of its listener.
 fn parse_connected_file(line: &str) -> Option<PathBuf> {
     let (fields, path) = line.split_once(" /")?;
@@ -132,7 +81,7 @@ fn parse_connected_file(line: &str) -> Option<PathBuf> {
     (state == UNIX_CONNECTED).then(|| format!("/{path}").into())
 }
 
-fn socket_inodes(process: i32) -> BTreeSet<u64> {
+pub(crate) fn socket_inodes(process: i32) -> BTreeSet<u64> {
     let descriptors = fs::read_dir(format!("/proc/{process}/fd")).into_iter().flatten().flatten();
     let inode = |descriptor: fs::DirEntry| {
         let target = fs::read_link(descriptor.path()).ok()?;

@@ -104,11 +104,76 @@ exec(open("/app/witness.py").read())
     service["cap_add"] = json!(["NET_ADMIN"]);
     service["depends_on"] = json!(["x"]);
     service["sysctls"] = json!(["net.ipv4.conf.all.accept_redirects=0"]);
-    write_project(directory.path(), &project);
+    let (code, text) = cut_for_a_while(directory.path(), &project);
+    assert!(code == 2 && text.contains("y still reached x, by UDP from"), "{text}");
+}
+
+/// Runs a cut of y from x in this project.
+fn cut_for_a_while(directory: &Path, project: &Value) -> (i32, String) {
+    write_project(directory, project);
     let script = format!(
         "sleep 2; {0} do 'cut y from x'; sleep 1; {0} do heal",
         env!("CARGO_BIN_EXE_tribunal")
     );
-    let (code, text) = tribunal(directory.path(), &["exec", "--", "sh", "-c", &script]);
-    assert!(code == 2 && text.contains("y still reached x, by UDP from"), "{text}");
+    tribunal(directory, &["exec", "--", "sh", "-c", &script])
+}
+
+#[test]
+fn a_relay_across_a_cut_makes_the_run_unknown_and_a_shared_service_does_not() {
+    if !(can_run() && require_compose()) {
+        return;
+    }
+    let (image, directory) = (Image::make("relay"), tempfile::tempdir().unwrap());
+    let node = r#"
+import contextlib, itertools, socket, threading, time
+def heartbeats():
+    out = socket.socket(socket.AF_INET, socket.SOCK_DGRAM)
+    for number in itertools.count():
+        for peer in "x", "middle":
+            with contextlib.suppress(OSError):
+                out.sendto(b"beat %d" % number, (peer, 7946))
+        time.sleep(0.05)
+threading.Thread(target=heartbeats, daemon=True).start()
+exec(open("/app/witness.py").read())
+"#;
+    let middle = r#"
+import contextlib, socket, sys
+ear = socket.socket(socket.AF_INET, socket.SOCK_DGRAM)
+ear.bind(("", 7946))
+while True:
+    with contextlib.suppress(OSError):
+        data = ear.recv(99)
+        ear.sendto(data if sys.argv[1] == "relay" else b"news " + data, ("x", 7946))
+"#;
+    std::fs::write(directory.path().join("node.py"), node).unwrap();
+    std::fs::write(directory.path().join("middle.py"), middle).unwrap();
+    for (kind, expected) in [("relay", 2), ("service", 0)] {
+        let mut project = project(&image);
+        project["services"]["middle"] = project["services"]["x"].clone();
+        project["services"]["middle"]["command"] = json!([image.python, "/app/middle.py", kind]);
+        project["services"]["y"]["command"][1] = "/app/node.py".into();
+        let (code, text) = cut_for_a_while(directory.path(), &project);
+        assert_eq!(code, expected, "{text}");
+        assert_eq!(text.contains("y still reached x, by a relay"), kind == "relay", "{text}");
+    }
+}
+
+#[test]
+fn a_socket_in_a_shared_volume_is_a_way_around_a_cut() {
+    if !(can_run() && require_compose()) {
+        return;
+    }
+    let (image, directory) = (Image::make("volume"), tempfile::tempdir().unwrap());
+    std::fs::write(directory.path().join("peer.py"), include_str!("../../own/unix_peer.py"))
+        .unwrap();
+    let mut project = project(&image);
+    project["volumes"] = json!({ "sockets": {} });
+    for (name, place) in [("x", "/own"), ("y", "/peer")] {
+        let service = &mut project["services"][name];
+        service["command"] =
+            json!([image.python, "/app/peer.py", name, "datagram", "/data", place]);
+        service["volumes"].as_array_mut().unwrap().push(format!("sockets:{place}").into());
+    }
+    let (code, text) = cut_for_a_while(directory.path(), &project);
+    assert!(code == 2 && text.contains("by the Unix socket /own/s"), "{text}");
 }

@@ -11,7 +11,7 @@
 //!   shell     commands on a node                  pace      nodes that a throttle slows down
 //!   power     what a power failure does to links, and shared_memory what it takes from memory
 //!   clients_network   where clients and the commands of the controller run
-//!   unix_sockets   traffic between nodes that no fault of links reaches
+//!   unix_crossings    traffic between nodes that no fault of links reaches
 //! ```
 //!
 //! Tear-down is `Drop`: nodes are killed, the switch stops, and the namespaces go with the last
@@ -33,7 +33,7 @@ mod shared_memory;
 pub mod shell;
 mod spec;
 mod throttle;
-mod unix_sockets;
+mod unix_crossings;
 
 pub use crate::disk::recording_time_ns;
 pub use clients_network::ClientsNetwork;
@@ -192,8 +192,7 @@ pub struct RealCluster {
     network: Box<dyn Network>,
     /// What faults ask of the links.
     links: LinkMatrix,
-    /// The uses of socket files during cuts that nobody has asked for yet.
-    socket_crossings: Vec<Crossing>,
+    socket_watch: unix_crossings::SocketWatch,
     /// The nodes that have no power.
     unplugged: BTreeSet<NodeId>,
     paces: BTreeMap<NodeId, pace::Pace>,
@@ -243,7 +242,7 @@ impl RealCluster {
         Self {
             networks: (0..nodes.len()).map(|node| namespaces.get(node).cloned()).collect(),
             links: LinkMatrix::clear(nodes.len() as u8),
-            socket_crossings: Vec::new(),
+            socket_watch: unix_crossings::SocketWatch::default(),
             unplugged: BTreeSet::new(),
             paces: BTreeMap::new(),
             nodes,
@@ -357,6 +356,7 @@ impl RealCluster {
     /// To be called right before a node is killed, since that may end its process.
     fn abandon_held_operation(&mut self, node: NodeId) {
         self.set_running(node, false);
+        self.end_socket_watches();
         self.forget_children(node);
         // The thread waits for the disk, so its id is still its own.
         let end = |thread| _ = kill(Pid::from_raw(thread), Signal::SIGKILL);
@@ -565,6 +565,7 @@ impl Environment for RealCluster {
 
     fn begin_stop(&mut self, node: NodeId) -> Result<(), EnvironmentError> {
         self.notice_deaths();
+        self.end_socket_watches();
         self.node(node)?.terminate()?;
         self.stopping.insert(node, None);
         Ok(())
@@ -667,15 +668,16 @@ impl Environment for RealCluster {
 
     fn set_links(&mut self, matrix: &LinkMatrix) -> Result<(), EnvironmentError> {
         self.has_link_faults.store(matrix.touched().next().is_some(), Ordering::Relaxed);
-        self.watch_socket_files(matrix);
+        self.end_socket_watches();
         self.links.clone_from(matrix);
-        self.apply_links()
+        self.forget_healed_socket_uses();
+        self.apply_links().inspect(|()| self.watch_socket_files())
     }
 
     fn take_crossings(&mut self) -> Vec<Crossing> {
         let mut crossings = self.network.take_crossings();
-        crossings.extend(self.take_unix_crossings());
         crossings.retain(|it| self.links.link(it.from, it.to).drop);
+        crossings.extend(self.take_unix_crossings());
         crossings
     }
 
@@ -847,8 +849,10 @@ impl Environment for RealCluster {
         for ready in news.iter().filter(|news| news.what == NodeEvent::Serving) {
             self.hub().into_iter().for_each(|hub| hub.node_is_ready(ready.node));
             self.code.node_serves(ready.node);
+            self.note_own_socket_files(ready.node);
             self.child_watch.iter().for_each(|watch| watch.node_serves(ready.node));
         }
+        self.watch_socket_files();
         self.update_tracers();
         news
     }
@@ -857,6 +861,7 @@ impl Environment for RealCluster {
 impl Drop for RealCluster {
     fn drop(&mut self) {
         self.paces.clear();
+        self.end_socket_watches();
         at_once(self.nodes.iter_mut().collect(), |node| node.let_go());
     }
 }

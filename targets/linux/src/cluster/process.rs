@@ -212,11 +212,6 @@ pub trait Place: std::fmt::Debug + Send {
         let _ = self.kill();
     }
 
-    /// The directory that stands for its own machine, if other nodes share its file system.
-    fn own_directory(&self) -> Option<PathBuf> {
-        None
-    }
-
     /// Its first process, if that runs on this machine.
     fn local_process(&self) -> Option<i32> {
         self.child().map(Pid::as_raw)
@@ -543,10 +538,6 @@ impl Place for Node {
         released.map_err(|error| self.failed("unmount the disk of", &error.to_string()))
     }
 
-    fn own_directory(&self) -> Option<PathBuf> {
-        self.folder.canonicalize().ok()
-    }
-
     fn pause(&mut self) -> Result<ProcessSeen, EnvironmentError> {
         match self.state {
             State::Paused(pid) => return Ok(ProcessSeen::Stopped { pid: pid.as_raw() }),
@@ -623,6 +614,8 @@ fn prepare_child(
     sys::between_fork_and_exec(command, move || {
         if let Some(namespace) = &network {
             setns(namespace, CloneFlags::CLONE_NEWNET)?;
+            // Mounts of its own show which socket files it uses. Otherwise access times have to do.
+            let _ = unshare(CloneFlags::CLONE_NEWNS);
             // Never without a namespace of its own: that would rename the machine.
             if let Some(name) = host_name.filter(|_| unshare(CloneFlags::CLONE_NEWUTS).is_ok()) {
                 sethostname(name)?;

@@ -1,99 +1,185 @@
 //! Finds traffic between nodes that passes through Unix sockets, which no fault of links reaches.
 //!
-//! The kernel lists lasting connections with both ends. A short connection or a datagram leaves
-//! only the access time of the socket file, so a file that is shared across a cut must stay unused.
+//! The kernel lists lasting connections with both ends. For everything else, each socket file that
+//! a node can open across a cut is watched. It counts as used unless its access time, or the absence
+//! of any lookup by that node, shows the opposite.
 
 use super::RealCluster;
 use crate::clock::open_process;
-use crate::process_sockets::{socket_files, unix_connections_between};
-use nix::fcntl::AT_FDCWD;
-use nix::sys::stat::{UtimensatFlags, utimensat};
-use nix::sys::time::TimeSpec;
-use std::fs::{self, Metadata};
-use std::os::unix::fs::{FileTypeExt, MetadataExt};
+use crate::unix_sockets::{LookupWatch, SocketFile, UnixSocket, holders};
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
+use std::time::{Duration, Instant};
 use targets_core::environment::Crossing;
-use targets_core::links::{Endpoint, LinkMatrix};
+use targets_core::links::{Endpoint, NodeId};
+
+/// How often new sockets and processes are looked for during a cut.
+const SEARCH_EVERY: Duration = Duration::from_millis(100);
+
+#[derive(Debug, Default)]
+pub(super) struct SocketWatch {
+    /// What the watches were made for, and when that was last compared.
+    listed: Option<(Listing, Instant)>,
+    files: Vec<WatchedFile>,
+    /// The files that each node has bound, from the time when it first served.
+    own_paths: BTreeMap<NodeId, BTreeSet<PathBuf>>,
+    /// The uses that nobody has asked for yet.
+    crossings: Vec<Crossing>,
+}
+
+/// The first process of each running node, and the sockets with a file that are open to anybody.
+#[derive(Debug, PartialEq)]
+struct Listing {
+    processes: BTreeMap<NodeId, i32>,
+    bound: BTreeMap<u64, PathBuf>,
+}
+
+#[derive(Debug)]
+struct WatchedFile {
+    owner: NodeId,
+    file: SocketFile,
+    peers: Vec<Peer>,
+}
+
+/// A node on the other side of a cut that can open a file.
+#[derive(Debug)]
+struct Peer {
+    node: NodeId,
+    updates_access_time: bool,
+    /// Only a local node has mounts that are the run's to change.
+    lookups: Option<LookupWatch>,
+}
+
+impl Listing {
+    fn of(processes: BTreeMap<NodeId, i32>) -> Self {
+        let open = sockets_of(&processes).into_iter().filter(|it| it.is_open);
+        Self { bound: open.filter_map(|it| Some((it.inode, it.path?))).collect(), processes }
+    }
+
+    fn open_files(&self) -> Vec<(NodeId, SocketFile)> {
+        if self.bound.is_empty() {
+            return Vec::new();
+        }
+        let holders = holders(&self.processes);
+        let open = |(inode, path): (&u64, &PathBuf)| {
+            let (node, process) = *holders.get(inode)?;
+            Some((node, SocketFile::open(process, path)?))
+        };
+        self.bound.iter().filter_map(open).collect()
+    }
+}
+
+/// A process that has just ended has none.
+fn sockets_of(processes: &BTreeMap<NodeId, i32>) -> Vec<UnixSocket> {
+    processes.values().flat_map(|it| UnixSocket::in_network_of(*it)).flatten().collect()
+}
 
 impl RealCluster {
-    /// To be called before the links change to `next`.
-    pub(super) fn watch_socket_files(&mut self, next: &LinkMatrix) {
-        let has_cut = |matrix: &LinkMatrix| matrix.touched().any(|(.., link)| link.drop);
-        if has_cut(&self.links) || has_cut(next) {
-            self.note_used_socket_files();
-        }
-        self.socket_crossings.retain(|it| next.link(it.from, it.to).drop);
+    /// To be called when a node serves. A node that binds the same path as another removes that
+    /// one's file when it starts, which a mount on it would prevent.
+    pub(super) fn note_own_socket_files(&mut self, node: NodeId) {
+        let mut processes = self.local_processes();
+        processes.retain(|it, _| *it == node && self.capabilities.links.is_ok());
+        let paths = Listing::of(processes).open_files().into_iter().map(|(_, it)| it.path);
+        self.socket_watch.own_paths.entry(node).or_default().extend(paths);
     }
 
-    pub(super) fn take_unix_crossings(&mut self) -> Vec<Crossing> {
-        self.note_used_socket_files();
-        let processes = Vec::from_iter(self.nodes.iter().map(|it| it.local_process()));
-        let mut crossings = Vec::new();
-        for (caller, server, file) in unix_connections_between(&processes) {
-            let path = format!("the Unix socket {}", file.display());
-            crossings.extend(self.cuts_between(caller, server, &path));
+    /// Watches the files that are shared across the current cuts. To be called often.
+    pub(super) fn watch_socket_files(&mut self) {
+        let is_fresh = |(_, listed): &(_, Instant)| listed.elapsed() < SEARCH_EVERY;
+        if self.socket_watch.listed.as_ref().is_some_and(is_fresh)
+            || self.links.touched().all(|(.., link)| !link.drop)
+        {
+            return;
         }
-        crossings.append(&mut self.socket_crossings);
-        crossings
-    }
-
-    /// Notes the shared files that were used since the last call, for the links that are cut now.
-    fn note_used_socket_files(&mut self) {
-        let ids = self.nodes.iter().map(|it| Some(open_process(it.local_process()?).ok()?.1));
-        let running = Vec::from_iter(ids.enumerate().filter_map(|(node, id)| Some((node, id?))));
-        for &(owner, owners_id) in &running {
-            let own_directory = self.nodes[owner].own_directory();
-            let is_private = |file: &Path| {
-                // Only the node sees what is on its disk, so the path may exist in part.
-                let resolved = file.ancestors().find_map(|it| it.canonicalize().ok());
-                resolved.zip(own_directory.as_ref()).is_some_and(|(it, own)| it.starts_with(own))
-            };
-            for file in socket_files(owners_id).into_iter().filter(|it| !is_private(it)) {
-                let Some(socket) = socket_as_seen_by(owners_id, &file) else { continue };
-                let shares_it = |&&(node, id): &&(usize, i32)| {
-                    let is_same =
-                        |it: Metadata| (it.dev(), it.ino()) == (socket.dev(), socket.ino());
-                    node != owner && socket_as_seen_by(id, &file).is_some_and(is_same)
-                };
-                let peers = Vec::from_iter(running.iter().filter(shares_it));
-                if peers.is_empty() || !take_use(&within(owners_id, &file), &socket) {
-                    continue;
+        let listing = Listing::of(self.local_processes());
+        if self.socket_watch.listed.as_ref().is_none_or(|(earlier, _)| *earlier != listing) {
+            self.end_socket_watches();
+            for (owner, mut file) in listing.open_files() {
+                let peers = self.watch_peers(&listing, owner, &file);
+                if !peers.is_empty() {
+                    file.forget_use();
+                    self.socket_watch.files.push(WatchedFile { owner, file, peers });
                 }
-                let path = format!(
-                    "the Unix socket {}, which both can open and which was used",
-                    file.display()
-                );
-                for (peer, _) in peers {
-                    let crossings = self.cuts_between(*peer, owner, &path);
-                    self.socket_crossings.extend(crossings);
+            }
+        }
+        self.socket_watch.listed = Some((listing, Instant::now()));
+    }
+
+    fn watch_peers(&self, listing: &Listing, owner: NodeId, file: &SocketFile) -> Vec<Peer> {
+        let watch = |(&node, &process): (&NodeId, &i32)| {
+            self.cuts_between(node, owner).next()?;
+            let (path, updates_access_time) = file.path_for(process)?;
+            self.socket_watch.own_paths.get(&node).filter(|own| !own.contains(&path))?;
+            let start = |_| LookupWatch::start(process, listing.processes[&owner], &path).ok();
+            let lookups = self.nodes[usize::from(node.0)].child().and_then(start);
+            Some(Peer { node, updates_access_time, lookups })
+        };
+        listing.processes.iter().filter_map(watch).collect()
+    }
+
+    /// Notes which files were used. To be called before the links change, and before a node ends,
+    /// since the watches keep its disk busy.
+    pub(super) fn end_socket_watches(&mut self) {
+        self.socket_watch.listed = None;
+        for WatchedFile { owner, file, peers } in std::mem::take(&mut self.socket_watch.files) {
+            for Peer { node, updates_access_time, lookups } in peers {
+                let may_have_looked = lookups.is_none_or(LookupWatch::finish);
+                if may_have_looked && !(updates_access_time && file.looks_unused()) {
+                    self.note_socket_use(node, owner, &file.path);
                 }
             }
         }
     }
 
-    /// A crossing for each direction between two nodes that is cut.
-    fn cuts_between(&self, one: usize, other: usize, path: &str) -> Vec<Crossing> {
-        let [one, other] = [one, other].map(|it| Endpoint::at(it, self.nodes.len()));
-        let directions = [(one, other), (other, one)].into_iter();
-        let cut = directions.filter(|(from, to)| self.links.link(*from, *to).drop);
-        cut.map(|(from, to)| Crossing { from, to, path: path.to_owned() }).collect()
+    /// Forgets the uses that belong to cuts which have ended.
+    pub(super) fn forget_healed_socket_uses(&mut self) {
+        self.socket_watch.crossings.retain(|it| self.links.link(it.from, it.to).drop);
     }
-}
 
-/// A file of a process, by the id that it has in `/proc`.
-fn within(process: i32, file: &Path) -> PathBuf {
-    Path::new(&format!("/proc/{process}/root")).join(file.strip_prefix("/").unwrap_or(file))
-}
+    pub(super) fn take_unix_crossings(&mut self) -> Vec<Crossing> {
+        self.end_socket_watches();
+        let processes = self.local_processes();
+        let sockets = sockets_of(&processes);
+        let paths = BTreeMap::from_iter(
+            sockets.iter().filter_map(|it| Some((it.inode, it.path.as_ref()?))),
+        );
+        let to_files =
+            sockets.iter().filter_map(|it| Some((it.inode, it.peer?, *paths.get(&it.peer?)?)));
+        let to_files = Vec::from_iter(to_files);
+        let holders = if to_files.is_empty() { BTreeMap::new() } else { holders(&processes) };
+        for (caller, server, path) in to_files {
+            if let Some((caller, server)) = holders.get(&caller).zip(holders.get(&server)) {
+                self.note_socket_use(caller.0, server.0, path);
+            }
+        }
+        std::mem::take(&mut self.socket_watch.crossings)
+    }
 
-fn socket_as_seen_by(process: i32, file: &Path) -> Option<Metadata> {
-    fs::symlink_metadata(within(process, file)).ok().filter(|it| it.file_type().is_socket())
-}
+    fn note_socket_use(&mut self, caller: NodeId, owner: NodeId, file: &Path) {
+        let path = format!("the Unix socket {}", file.display());
+        let cuts = self.cuts_between(caller, owner);
+        let crossings =
+            Vec::from_iter(cuts.map(|(from, to)| Crossing { from, to, path: path.clone() }));
+        self.socket_watch.crossings.extend(crossings);
+    }
 
-/// Whether a socket file was used since the last call. Under `relatime`, the kernel records only
-/// the first use, so the access time is set back.
-fn take_use(file: &Path, socket: &Metadata) -> bool {
-    let was_used = (socket.atime(), socket.atime_nsec()) > (socket.mtime(), socket.mtime_nsec());
-    let unused = TimeSpec::new(socket.mtime(), socket.mtime_nsec());
-    let flags = UtimensatFlags::NoFollowSymlink;
-    was_used && utimensat(AT_FDCWD, file, &unused, &TimeSpec::UTIME_OMIT, flags).is_ok()
+    /// The directions between two nodes that are cut.
+    fn cuts_between(
+        &self,
+        one: NodeId,
+        other: NodeId,
+    ) -> impl Iterator<Item = (Endpoint, Endpoint)> {
+        let [one, other] = [one, other].map(Endpoint::Node);
+        let directions = [(one, other), (other, one)].into_iter();
+        directions.filter(|(from, to)| from != to && self.links.link(*from, *to).drop)
+    }
+
+    /// The first process of each node that runs on this machine, by its id in `/proc`.
+    fn local_processes(&self) -> BTreeMap<NodeId, i32> {
+        let nodes = (0..).map(NodeId).zip(&self.nodes);
+        nodes
+            .filter_map(|(node, it)| Some((node, open_process(it.local_process()?).ok()?.1)))
+            .collect()
+    }
 }
