@@ -243,10 +243,6 @@ pub mod transactions {
             implied, implying, impossible, is_judged, prohibited,
         };
     }
-    /// Transactions as they stream in: a cycle is reported as it closes.
-    pub mod live {
-        pub use checkers_transactions::live::Live;
-    }
     /// What is asked of the transactions, under the names that Elle gives it.
     pub mod options {
         pub use checkers_transactions::options::{Options, Sources};

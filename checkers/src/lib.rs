@@ -22,7 +22,7 @@
 //!
 //! [`history::import`] reads the formats of other tools. The checkers are in [`linearizable`],
 //! [`transactions`], [`consistency`] and [`invariants`]; [`linearizable::Model`] describes an
-//! object of your own. To record a history, use `harness::Test`.
+//! object of your own. To record a history, use `tribunal::Test`.
 //!
 //! ```text
 //!   history.jsonl --> history::jsonl --> History --> pairing --> checker --> Verdict + Evidence

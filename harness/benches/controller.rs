@@ -6,9 +6,9 @@
 //! so that memory kept from an earlier one counts for nothing.
 
 use checkers_core::history::{Datum, Op, Outcome};
-use harness::runner::driver::{Driver, RunClock};
-use harness::runner::recorder::Recorder;
-use harness::runner::scheduler::Scheduler;
+use harness_run::runner::driver::{Driver, RunClock};
+use harness_run::runner::recorder::Recorder;
+use harness_run::runner::scheduler::Scheduler;
 use std::collections::BTreeMap;
 use std::fs::File;
 use std::path::Path;

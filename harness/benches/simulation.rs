@@ -7,17 +7,18 @@
 //! CPU time is what the kernel has accounted to the thread, so that a busy machine does not make
 //! the world look slower than it is.
 
-use harness::case::{Case, from_words};
-use harness::cli::Progress as Asked;
-use harness::hunt::attempt::attempt;
-use harness::hunt::swarm::{Pinned, case_seed, words};
-use harness::hunt::{HuntNews, HuntProgress, HuntSpec, Shard, hunt};
-use harness::judge::judge_case;
-use harness::progress::Progress;
-use harness::runner::recorder::Recorder;
-use harness::runner::simulated::play;
+use harness_case::CaseDraft;
+use harness_config::PartialSpec;
+use harness_config::system_file::SystemUnderTest;
+use harness_config::terminal::Progress as Asked;
+use harness_config::terminal::progress::Progress;
+use harness_run::runner::recorder::Recorder;
+use harness_run::runner::simulated::play;
+use harness_run::verdict::judge::judge_in_memory;
+use harness_search::strategies::swarm::{case_seed, draw_case};
 use std::fs::File;
-use std::time::Duration;
+use std::process::Command;
+use std::time::{Duration, Instant};
 use targets_systems::catalogue::target;
 
 const RUNS: usize = 5;
@@ -32,11 +33,11 @@ fn cpu() -> Duration {
     Duration::from_nanos(ns)
 }
 
-/// CPU seconds of the whole process so far.
-fn cpu_of_all_s() -> f64 {
+/// CPU seconds of the child processes that have ended.
+fn cpu_of_children_s() -> f64 {
     let text = std::fs::read_to_string("/proc/self/stat").expect("Linux has /proc");
     let after_name = text.rsplit(')').next().expect("a name in brackets");
-    let ticks = after_name.split_whitespace().skip(11).take(2);
+    let ticks = after_name.split_whitespace().skip(13).take(2);
     // The kernel tells user and system time in hundredths of a second.
     ticks.map(|ticks| ticks.parse::<f64>().expect("a number")).sum::<f64>() / 100.0
 }
@@ -55,10 +56,10 @@ fn median(mut figures: Vec<f64>) -> f64 {
 
 /// Simulated seconds per CPU second, playing and judging.
 fn speed(system: &str, seed: usize, file: bool) -> (f64, f64) {
-    let line = format!("tribunal run {system} --on sim --seed {seed} --time 10m --faults mixed");
-    let words: Vec<String> = line.split(' ').map(str::to_owned).collect();
-    let case = Case::of(from_words(&words).expect("good words")).expect("a plan");
-    let nodes = case.request.args.nodes;
+    let line = format!("{system} --on sim --seed {seed} --time 10m --faults mixed");
+    let given = PartialSpec::parse(line.split(' ')).expect("good words");
+    let case = CaseDraft::load(given).and_then(CaseDraft::resolve).expect("a case");
+    let nodes = case.spec.nodes;
     let path = std::env::temp_dir().join(format!("simulation-{}.jsonl", std::process::id()));
     let recorder = if file {
         Recorder::new(File::create(&path).expect("a file"), nodes)
@@ -69,27 +70,27 @@ fn speed(system: &str, seed: usize, file: bool) -> (f64, f64) {
     let (simulated, playing) = timed(|| play(&case, recorder, None, &|| false, &mut silent));
     let simulated = simulated.expect("it plays");
     let pool = rayon::ThreadPoolBuilder::new().num_threads(1).build().expect("one thread");
-    let judged = || timed(|| judge_case(&case, &simulated.recorded.history)).1;
+    let judged = || timed(|| judge_in_memory(&case, &simulated.recorded.history)).1;
     let judging = pool.install(judged);
     let _ = std::fs::remove_file(&path);
     let simulated_s = simulated.simulated_ns as f64 / 1e9;
     (simulated_s / playing, simulated_s / judging)
 }
 
-/// Milliseconds of CPU time of a hunt's case: its words and plan, playing, judging.
+/// Milliseconds of CPU time of a hunt's case: its flags and plan, playing, judging.
 fn parts() -> [f64; 3] {
     let raft = target("raft").expect("it is bundled");
     let mut parts = [0.0; 3];
     for index in 0..CASES {
         let (case, making) = timed(|| {
-            let words = words(raft, None, &Pinned::default(), case_seed(1, index));
-            Case::of(from_words(&words).expect("good words")).expect("a plan")
+            draw_case(SystemUnderTest::bundled(raft), &PartialSpec::default(), case_seed(1, index))
+                .expect("a case")
         });
-        let recorder = Recorder::in_memory(case.request.args.nodes);
+        let recorder = Recorder::in_memory(case.spec.nodes);
         let mut silent = Progress::new(Asked::None);
         let (simulated, playing) = timed(|| play(&case, recorder, None, &|| false, &mut silent));
         let history = simulated.expect("it plays").recorded.history;
-        let judging = timed(|| judge_case(&case, &history)).1;
+        let judging = timed(|| judge_in_memory(&case, &history)).1;
         for (part, seconds) in parts.iter_mut().zip([making, playing, judging]) {
             *part += seconds * 1e3 / CASES as f64;
         }
@@ -104,23 +105,17 @@ type Hunted = (f64, f64);
 /// work the second says more: threads that hinder one another, by locks or the allocator, make it
 /// grow with their number.
 fn hunted(threads: usize) -> Hunted {
-    let spec = HuntSpec {
-        target: target("raft").expect("it is bundled"),
-        bug: None,
-        base_seed: 1,
-        shard: Shard::ALL,
-        pinned: Pinned::default(),
-        cases_max: Some(HUNTED),
-        wall: None,
-        threads,
-        keep_going: true,
-    };
-    let mut observe = |_: HuntNews<'_>| Ok(());
-    let before_s = cpu_of_all_s();
-    let ended = hunt(&spec, HuntProgress::default(), &attempt, &mut observe, &|| false);
-    let cpu_ms = (cpu_of_all_s() - before_s) * 1e3;
+    let store = tempfile::tempdir().expect("a directory");
+    let line =
+        format!("hunt raft --seed 1 --seeds {HUNTED} --threads {threads} --keep-going --store");
+    let mut hunt = Command::new(env!("CARGO_BIN_EXE_tribunal"));
+    hunt.args(line.split(' ')).arg(store.path());
+    let (began, before_s) = (Instant::now(), cpu_of_children_s());
+    let output = hunt.output().expect("it starts");
+    assert!(output.status.success(), "{output:?}");
+    let cpu_ms = (cpu_of_children_s() - before_s) * 1e3;
     let cases = HUNTED as f64;
-    (cases / ended.expect("it hunts").wall.as_secs_f64(), cpu_ms / cases)
+    (cases / began.elapsed().as_secs_f64(), cpu_ms / cases)
 }
 
 fn print_speed(name: &str, system: &str, file: bool) {

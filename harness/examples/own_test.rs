@@ -1,8 +1,10 @@
 //! A test with its own generator, model and fault. `run raft --bug no-fsync --on sim` is invalid.
 
-use harness::generator::from_fn;
-use harness::{Answer, Call, Datum, Misfit, Model, Op, Test};
-use harness::{CustomFault, FaultContext, FaultResult, Need, NodeId};
+use tribunal::generator::from_fn;
+use tribunal::{
+    Answer, Call, CustomFault, Datum, FaultContext, FaultResult, Misfit, Model, Need, NodeId, Op,
+    Test,
+};
 
 /// Each key holds the last value that was written to it.
 struct Register;

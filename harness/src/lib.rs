@@ -1,7 +1,7 @@
 //! Tribunal as a library: tests of distributed systems under faults, written in Rust.
 //!
 //! ```
-//! use harness::{Answer, Datum, Test, Violation};
+//! use tribunal::{Answer, Datum, Test, Violation};
 //!
 //! let test = Test::new("positive", "register").check("no-negative-read", |operations| {
 //!     match operations.iter().find(|it| matches!(it.answer, Answer::Ok(Datum::Int(..0)))) {
@@ -21,20 +21,20 @@
 //! | sequential specification | [`Test::model`] | a [`Model`] |
 //! | property of a history | [`Test::check`] | a function of [`Operation`]s |
 //! | fault | [`Test::fault`] | a [`CustomFault`] |
-//! | protocol | [`Test::system`] | a [`Target`], made with the crate [`targets`] |
+//! | protocol | [`Test::system`] | a [`Target`], made with the module [`protocol`] |
 //!
 //! [`Test::main`] runs the same test on real nodes and in hunts. `harness/examples/own_test.rs` is
-//! a complete program. The modules of earlier releases still compile, but are not shown here.
+//! a complete program. To step a protocol yourself, put it into a world of [`sim`], and give its
+//! history to [`check`].
 
 #![warn(clippy::print_stdout, clippy::print_stderr)]
 
-mod api;
-mod compat;
+pub mod check;
+pub mod protocol;
+pub mod sim;
 mod test;
 
-#[doc(hidden)]
-pub use api::*;
-pub use checkers_core::history::{Datum, Op};
+pub use checkers_core::history::{Datum, Op, Outcome};
 pub use checkers_core::verdict::Verdict;
 pub use checkers_linearizable::model::{Answer, Call, Misfit, Model};
 pub use harness_config::exit::Failure;
@@ -47,6 +47,8 @@ pub use test::{Operation, Test, TestRun, Violation};
 pub use workloads::generator::{self, Generator};
 
 use harness_case::cli::invocation::{Action, Invocation};
+use harness_config::exit;
+use harness_config::terminal::output;
 use std::process::ExitCode;
 use targets_docker::gate;
 use targets_systems::catalogue;
@@ -95,16 +97,16 @@ pub fn main_with(own: &'static [Target]) -> ExitCode {
         return ExitCode::SUCCESS;
     }
     if let [_, flag, program, arguments @ ..] = &words[..]
-        && flag == targets::external::STDIO_NODE_FLAG
+        && flag == targets_external::STDIO_NODE_FLAG
     {
-        let error = targets::external::become_stdio_node(program, arguments);
+        let error = targets_external::become_stdio_node(program, arguments);
         return exit::conclude(Err(Failure::SetUp(format!(
             "cannot start {}: {error}",
             program.display()
         ))));
     }
-    if words.len() == 2 && words[1] == targets::external::CLIENTS_FLAG {
-        let served = targets::external::serve_clients().map_err(|error| error.to_string());
+    if words.len() == 2 && words[1] == targets_external::CLIENTS_FLAG {
+        let served = targets_external::serve_clients().map_err(|error| error.to_string());
         return exit::conclude(served.map(|()| exit::Ending::Valid).map_err(Failure::SetUp));
     }
     if let [_, flag, settings, _, ..] = &words[..]

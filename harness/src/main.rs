@@ -7,5 +7,5 @@ use targets_core::sys::LargePages;
 static MEMORY: LargePages = LargePages;
 
 fn main() -> ExitCode {
-    harness::main_with(&[])
+    tribunal::main_with(&[])
 }

@@ -25,7 +25,7 @@ const TRIALS: &[(&str, i32, &str)] = &[
 fn main() -> ExitCode {
     let command = std::env::args().nth(1).unwrap_or_default();
     if ["list", "show", "run", "hunt", "node"].contains(&command.as_str()) {
-        return harness::main_with(&[majority_set::TARGET]);
+        return tribunal::main_with(&[majority_set::TARGET]);
     }
     let tests = TRIALS
         .iter()

@@ -1,21 +1,26 @@
-//! `harness::Test`, as a user's crate sees it. With a command this program is the example.
+//! `tribunal::Test`, as a user's crate sees it. With a command this program is the example.
 
 #[path = "../examples/own_test.rs"]
 mod example;
 #[path = "../examples/own_system/majority_set.rs"]
 mod majority_set;
 
-use harness::{Answer, Datum, Operation, Target, Test, TestRun, Violation};
-use harness::{CustomFault, FaultContext, FaultResult, Op};
 use libtest_mimic::{Arguments, Trial};
 use std::io::Write;
 use std::path::Path;
 use std::process::{Command, ExitCode};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
+use tribunal::{
+    Answer, CustomFault, Datum, FaultContext, FaultResult, Op, Operation, Target, Test, TestRun,
+    Violation,
+};
 
 fn main() -> ExitCode {
-    if std::env::args().nth(1).is_some_and(|it| harness::parser().find_subcommand(it).is_some()) {
+    if std::env::args()
+        .nth(1)
+        .is_some_and(|it| harness_case::cli::invocation::parser().find_subcommand(it).is_some())
+    {
         let is_careless = std::env::args().any(|it| it.ends_with(CARELESS));
         return if is_careless { careless_test().main() } else { example::main() };
     }
@@ -41,7 +46,6 @@ fn main() -> ExitCode {
         }),
         trial("a_test_brings_its_own_system", a_test_brings_its_own_system),
         trial("a_name_never_gets_a_second_meaning", a_name_never_gets_a_second_meaning),
-        trial("a_replaced_checker_judges_its_stored_run", a_replaced_checker_judges_its_stored_run),
     ];
     libtest_mimic::run(&Arguments::from_args(), tests).exit_code()
 }
@@ -129,7 +133,7 @@ fn a_fault_that_panics_convicts_nobody(store: &Path) {
 
     impl<const KILLS: bool> CustomFault for Unfinished<KILLS> {
         fn apply(&mut self, context: &mut FaultContext<'_>) -> FaultResult {
-            for node in (0..3).map(harness::NodeId) {
+            for node in (0..3).map(tribunal::NodeId) {
                 let environment = context.environment();
                 _ = if KILLS { environment.kill(node) } else { environment.pause(node) };
             }
@@ -176,22 +180,6 @@ fn a_name_never_gets_a_second_meaning(store: &Path) {
     }
 }
 
-/// The way of earlier releases.
-fn a_replaced_checker_judges_its_stored_run(store: &Path) {
-    use workloads::{catalogue::Workload, question::Question};
-    let words = "tribunal run raft --on sim --faults none --time 3s --rate 100".split(' ');
-    let mut request = harness::case::from_words(&Vec::from_iter(words.map(String::from)))
-        .expect("they are valid");
-    request.workload = Box::leak(Box::new(Workload {
-        questions: |_| vec![Question::Linearizable(checkers::linearizable::Object::Counter)],
-        ..*request.workload
-    }));
-    let case = harness::case::Case::of(request).expect("it has no faults");
-    let stored = harness::trial::simulated::keep(&case, store, "a test", false, None);
-    assert_eq!(stored.expect("it is stored").sentence.verdict.word(), "unknown");
-    expect(TRIBUNAL, store, "check latest", (2, "so this is the stored verdict"));
-}
-
 fn this_program() -> std::path::PathBuf {
     std::env::current_exe().expect("this program has a path")
 }
@@ -221,7 +209,7 @@ fn careless_test() -> Test {
 
     static IS_APPLIED: AtomicBool = AtomicBool::new(false);
     let operations = |random| {
-        harness::generator::from_fn(random, |_| {
+        tribunal::generator::from_fn(random, |_| {
             assert!(!IS_APPLIED.load(Ordering::Relaxed), "a typo");
             Some(Op { f: "read", key: Some(0), value: Datum::Nil })
         })

@@ -241,9 +241,6 @@ fn the_parts_of_a_module_use_each_other_in_one_direction() {
         let of_room = files
             .iter()
             .filter_map(|(name, text)| Some((name.strip_prefix(&sources)?, text.as_str())));
-        // In the harness, adapters use every module, so that importing one makes a cycle.
-        let of_room =
-            of_room.filter(|it| room.starts_with("harness") || !it.0.starts_with("compat/"));
         complaints.extend(circles(of_room).into_iter().map(|circle| format!("{room}: {circle}")));
     }
     assert_none(&complaints);

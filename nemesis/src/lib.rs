@@ -11,7 +11,7 @@
 //! ```
 //!
 //! That names a variant of a built-in fault. A [`registry::CustomFault`] has its own steps and
-//! undo, and `harness::Test` runs it. [`scenario`] has the language of `--scenario`.
+//! undo, and `tribunal::Test` runs it. [`scenario`] has the language of `--scenario`.
 //!
 //! ```text
 //!   fault      what can go wrong, as data: targets, intensities
@@ -37,7 +37,6 @@
 pub mod agent;
 pub mod catalogue;
 mod cluster;
-mod compat;
 mod draw;
 pub mod engine;
 pub mod fault;
@@ -55,5 +54,3 @@ pub mod shape;
 mod smaller;
 pub mod sweep;
 mod sys;
-
-pub use compat::places;

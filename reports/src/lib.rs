@@ -9,7 +9,7 @@
 //! }
 //! ```
 //!
-//! Every run of `harness::Test` has such a report already. [`compare()`] shows two runs side by
+//! Every run of `tribunal::Test` has such a report already. [`compare()`] shows two runs side by
 //! side, and [`suite`] writes JUnit and Markdown.
 //!
 //! ```text

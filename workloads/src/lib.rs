@@ -10,7 +10,7 @@
 //! assert_eq!(reads.next(&context), Next::Done);
 //! ```
 //!
-//! Compose operations with [`generator`], and run them with `harness::Test`. [`catalogue`] lists
+//! Compose operations with [`generator`], and run them with `tribunal::Test`. [`catalogue`] lists
 //! the bundled workloads.
 //!
 //! ```text

@@ -27,7 +27,6 @@ pub mod finding;
 pub mod graph;
 mod kinds;
 pub mod lattice;
-pub mod live;
 mod may_hold;
 pub mod options;
 pub mod order;

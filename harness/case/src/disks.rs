@@ -3,7 +3,7 @@
 use super::TestCase;
 use harness_config::exit::Failure;
 use nemesis::scenario::Scenario;
-use targets::external::user_workload::UserWorkload;
+use targets_clients::user_workload::UserWorkload;
 use targets_core::environment::Capabilities;
 use targets_systems::catalogue::Interface;
 

@@ -7,7 +7,7 @@ use harness_config::CaseSpec;
 use harness_config::exit::Failure;
 use harness_config::system_file::SystemUnderTest;
 use std::path::Path;
-use targets::external::SystemConfig;
+use targets_external::SystemConfig;
 
 /// Settings that have not been validated yet, with the system that they name.
 #[derive(Clone, Debug)]

@@ -12,7 +12,6 @@
 
 pub mod backends;
 pub mod cli;
-pub mod compat;
 mod disks;
 mod draft;
 pub mod gate;
@@ -28,9 +27,8 @@ pub mod suite;
 mod user_calls;
 pub mod yaml;
 
-// `Part` is the former name of `RunPart`.
 pub use draft::CaseDraft;
-pub use harness_store::scripted::{RunPart, RunPart as Part, ScriptedOp};
+pub use harness_store::scripted::{RunPart, ScriptedOp};
 pub use merge::{settings_of, take_defaults_of_program};
 pub use resolve::{bug, last_value, random_seed, stands_for, workload};
 pub use user_calls::TRANSITIONS;

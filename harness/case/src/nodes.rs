@@ -5,9 +5,9 @@ use harness_config::CaseSpec;
 use nemesis::scenario::Roster;
 use serde::Deserialize;
 use serde_json::Value;
-use targets::external::{SystemConfig, SystemFile};
 use targets_core::links::NodeId;
 use targets_core::node_names::{self, NodeLabel};
+use targets_external::{SystemConfig, SystemFile};
 use targets_systems::catalogue::Target;
 
 impl TestCase {

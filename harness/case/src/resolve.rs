@@ -146,7 +146,7 @@ impl TestCase {
     }
 
     /// Its `[workload]`, if that is in use and has a model program.
-    pub fn modelled_workload(&self) -> Option<&targets::external::user_workload::UserWorkload> {
+    pub fn modelled_workload(&self) -> Option<&targets_clients::user_workload::UserWorkload> {
         let declared = self.system.configuration?.description.workload.as_ref();
         declared
             .filter(|it| !it.model.is_missing() && self.workload.properties().has_user_operations)
@@ -423,10 +423,10 @@ pub fn workload(name: &str) -> Result<&'static Workload, Failure> {
 }
 
 /// What `--workload` is if nothing is said.
-pub const DEFAULT_WORKLOAD: &str = "auto";
+const DEFAULT_WORKLOAD: &str = "auto";
 
 /// The workload that shows most of a target.
-pub fn default_workload(target: &'static Target) -> Result<&'static Workload, Failure> {
+fn default_workload(target: &'static Target) -> Result<&'static Workload, Failure> {
     let first = workloads::added::default().or(work::that_fit(target).into_iter().next());
     first
         .ok_or_else(|| Failure::Internal(format!("no workload is compatible with {}", target.name)))

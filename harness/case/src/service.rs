@@ -11,7 +11,7 @@ use nemesis::registry::{self, FaultType};
 use nemesis::scenario::{Roster, Scenario};
 use std::collections::BTreeMap;
 use std::time::Duration;
-use targets::external::Effects;
+use targets_external::Effects;
 use targets_systems::catalogue::Interface;
 use workloads::catalogue::{Phases, Workload};
 use workloads::generator::from_fn;

@@ -9,8 +9,8 @@ use harness_config::{CaseSpec, PartialSpec};
 use harness_control::UP_COMMAND;
 use harness_store::RunRecord;
 use serde::Deserialize;
-use targets::external::SystemConfig;
 use targets_core::environment::Capabilities;
+use targets_external::SystemConfig;
 use workloads::added;
 
 /// The fact of a run that names its checkers, if a program has brought its own.

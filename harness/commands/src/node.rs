@@ -4,7 +4,6 @@ use harness_config::system_file::SystemUnderTest;
 use harness_config::terminal::output::tell;
 use std::path::Path;
 use std::process::ExitCode;
-use targets::external;
 use targets_core::node::{DISK_COMES, HAS_CLOCK_FAULTS, NodeConfig, NodeError, await_disk};
 use targets_linux::clock::report_calls;
 
@@ -26,8 +25,8 @@ fn serve(file: &Path) -> Result<(), NodeError> {
     report_calls(is_set(DISK_COMES), is_set(HAS_CLOCK_FAULTS));
     let config = NodeConfig::read(file)?;
     let refuse = |reason: String| NodeError::Config { path: file.to_owned(), reason };
-    if config.protocol == external::PROTOCOL {
-        return external::run(file, &config);
+    if config.protocol == targets_external::PROTOCOL {
+        return targets_external::run(file, &config);
     }
     match SystemUnderTest::find(&config.protocol) {
         Ok(found) => found.target.system.run(file, config),

@@ -86,6 +86,17 @@ mod tests {
     use serde_json::{from_value, json};
 
     #[test]
+    fn shards_are_read_as_people_write_them() {
+        assert_eq!("3/8".parse(), Ok(Shard { part: 2, of: 8 }));
+        assert_eq!("1/1".parse(), Ok(Shard::ALL));
+        for bad in ["0/8", "9/8", "3", "3/0", "a/b", "-1/2", "3/8/1", "1/99999"] {
+            let error = bad.parse::<Shard>().expect_err(bad);
+            assert!(error.contains("such as 3/8"), "{error}");
+        }
+        assert_eq!([0, 1, 2].map(|part| Shard { part, of: 3 }.share(10)), [4, 3, 3]);
+    }
+
+    #[test]
     fn a_stored_shard_has_the_limits_of_the_flag() {
         for (part, of, is_valid) in
             [(9_999, 10_000, true), (0, 10_001, false), (0, 0, false), (3, 3, false)]

@@ -11,9 +11,9 @@ use crate::terminal::suggest;
 use crate::toml_error::Location;
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
-use targets::external::{ExternalSystem, SystemConfig, SystemFile};
 use targets_clients::description::Start;
 use targets_clients::drivers::{ClientDriver, ConfigError, SqlForms};
+use targets_external::{ExternalSystem, SystemConfig, SystemFile};
 use targets_systems::catalogue::{self, Interface, Target};
 
 /// What a description is called where nothing else is said.

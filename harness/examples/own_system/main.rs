@@ -14,5 +14,5 @@ mod majority_set;
 use std::process::ExitCode;
 
 fn main() -> ExitCode {
-    harness::main_with(&[majority_set::TARGET])
+    tribunal::main_with(&[majority_set::TARGET])
 }

@@ -13,12 +13,12 @@
 
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
-use targets::interfaces::set::SetRequest;
-use targets::interfaces::{Interface, Reply, Request, Value};
-use targets::links::NodeId;
-use targets::protocol::{Context, Effect, Input, Protocol, RequestId};
-use targets::service::Serves;
-use targets::system::{Breaks, Bundled, Of, PlantedBug, Setup, SetupError, Target, TargetOption};
+use tribunal::protocol::set::SetRequest;
+use tribunal::protocol::{
+    Breaks, Bundled, Context, Effect, Input, Interface, Of, PlantedBug, Protocol, Reply, Request,
+    RequestId, Serves, Setup, SetupError, TargetOption, Value,
+};
+use tribunal::{NodeId, Target};
 
 /// What people are told of it.
 pub(crate) const TARGET: Target = Target {

@@ -17,7 +17,8 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
-use targets::external::{CONFIG_DIRECTORY, TopologyNode};
+use targets_clients::roles::TopologyNode;
+use targets_clients::seat::CONFIG_DIRECTORY;
 use targets_code::protocol::AWAITS_TRACER;
 use targets_core::client::AnyClient;
 use targets_core::environment::{Environment, NodeEvent, NodeNews};
@@ -175,7 +176,7 @@ pub fn start_with(
 /// Only if a command uses it. Servers may write their backups there as other users.
 fn create_shared_directory(case: &TestCase, run: &RunDir) -> Result<(), Failure> {
     let mut faults = case.system.configuration.iter().flat_map(|it| it.description.faults.values());
-    if !faults.any(targets::external::FaultCommand::uses_shared_directory) {
+    if !faults.any(targets_external::FaultCommand::uses_shared_directory) {
         return Ok(());
     }
     let path = run.file("nodes").join(SHARED_DIRECTORY);
@@ -286,7 +287,7 @@ fn node_file(case: &TestCase) -> NodeFile {
     let options = case.config.clone();
     let seed = case.seed;
     let protocol = match case.target.system.is_a_program() {
-        true => targets::external::PROTOCOL.to_owned(),
+        true => targets_external::PROTOCOL.to_owned(),
         false => case.target.name.to_owned(),
     };
     Box::new(move |me, addresses| {

@@ -12,7 +12,6 @@ use std::panic::AssertUnwindSafe;
 use std::path::Path;
 use std::sync::mpsc::{Receiver, channel};
 use std::sync::{Arc, Weak};
-use targets::external::{LeaderWatch, Operator, StepError, SystemFile};
 use targets_core::address_book::AddressBook;
 use targets_core::client::AnyClient;
 use targets_core::environment::Environment;
@@ -21,6 +20,7 @@ use targets_core::links::NodeId;
 use targets_core::remote_client::ClientOptions;
 use targets_core::system::ClientSeat;
 use targets_core::{saved_values, threads};
+use targets_external::{LeaderWatch, Operator, StepError, SystemFile};
 use targets_linux::cluster::RealCluster;
 use targets_linux::cluster::output::StartObserver;
 

@@ -7,7 +7,6 @@
 pub mod cluster;
 pub mod cluster_steps;
 pub mod code_coverage;
-mod compat;
 pub mod executor;
 pub mod greeting;
 pub mod masking;

@@ -30,8 +30,9 @@ fn a_dry_run_starts_nothing_through_any_command_or_file() {
         assert!(code == 64 && text.contains("dry-run"), "{line}: {code}: {text}");
     }
     assert!(!directory.path().join("started").exists());
+    let test = ::tribunal::Test::new("dry", "register");
     for flag in ["--dry-run", "--deny-warnings"] {
-        assert!(harness::testing::check(&format!("raft {flag}")).unwrap_err().contains(flag));
+        assert!(test.run(&format!("raft {flag}")).unwrap_err().to_string().contains(flag));
     }
 }
 

@@ -184,31 +184,32 @@ fn stop_on_overrides_keep_going_and_warnings_are_denied_on_both_sides() {
 
 #[test]
 fn a_journal_in_the_released_format_merges_and_resumes() {
-    use harness::hunt::{HuntProgress, HuntSpec, Shard, attempt::attempt, hunt, swarm::Pinned};
     let directory = tempfile::tempdir().unwrap();
-    let (path, target) = (directory.path(), targets_systems::catalogue::target("raft").unwrap());
-    let spec = HuntSpec {
-        target,
-        bug: harness_case::compat::request::bug(target, "stale-read").ok(),
-        base_seed: 7,
-        shard: Shard::ALL,
-        pinned: Pinned {
-            nodes: Some(5),
-            run_time: Some(std::time::Duration::from_secs(3)),
-            ..Pinned::default()
-        },
-        cases_max: Some(10),
-        wall: None,
-        threads: 1,
-        keep_going: true,
-    };
-    let ended = hunt(&spec, HuntProgress::default(), &attempt, &mut |_| Ok(()), &|| false).unwrap();
-    let mut lines = vec![json!({
-        "line": "began", "format": 1, "version": "0.1.0", "build": "old", "target": "raft",
-        "bug": "stale-read", "seed": 7, "shard": "1/1", "pinned": spec.pinned.words(),
-    })];
-    lines.extend(ended.findings.iter().map(|it| json!({ "line": "found", "finding": it })));
-    lines.push(json!({ "line": "progress", "wall_ms": 1, "reach": ended.reach }));
+    let path = directory.path();
+    let first = "hunt raft --bug stale-read --nodes 5 --run-time 3s --keep-going --seeds 10";
+    expect(path, &format!("{first} --seed 7 --store first"), 1, "in 10 cases");
+    let first = journal(path, "first/hunts/raft-7-stale-read");
+    let fields = [
+        "index",
+        "seed",
+        "checker",
+        "claim",
+        "sentence",
+        "evidence_ops",
+        "harness_panicked",
+        "words",
+    ];
+    let finding =
+        Value::from_iter(fields.map(|it| (it, first["findings"][0][it].clone())));
+    let lines = [
+        json!({
+            "line": "began", "format": 1, "version": "0.1.0", "build": "old", "target": "raft",
+            "bug": "stale-read", "seed": 7, "shard": "1/1",
+            "pinned": ["--nodes", "5", "--run-time", "3000ms"],
+        }),
+        json!({ "line": "found", "finding": finding }),
+        json!({ "line": "progress", "wall_ms": 1, "reach": { "position": 10, "tally": first["tally"] } }),
+    ];
     let old = path.join("store/hunts/raft-7-stale-read");
     fs::create_dir_all(&old).unwrap();
     fs::write(old.join("hunt.jsonl"), String::from_iter(lines.iter().map(|it| format!("{it}\n"))))
@@ -221,5 +222,5 @@ fn a_journal_in_the_released_format_merges_and_resumes() {
     let [resumed, whole] =
         ["store", "whole"].map(|it| journal(path, &format!("{it}/hunts/raft-7-stale-read")));
     assert_eq!(resumed["tally"], whole["tally"]);
-    assert_eq!(resumed["findings"][0]["seed"], ended.findings[0].seed);
+    assert_eq!(resumed["findings"][0]["seed"], finding["seed"]);
 }

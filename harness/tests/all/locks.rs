@@ -1,7 +1,8 @@
 //! The bundled locks with and without their planted bugs, in short simulated runs: each bug is
 //! found within a few seeds, and the same runs without it accuse nobody.
 
-use harness::hunt::attempt::{CaseOutcome, attempt};
+use harness_run::executor::outcome::CaseOutcome;
+use harness_search::analysis::observation::Observation;
 use targets_systems::catalogue::{Interface, TARGETS};
 
 /// Seeds that are tried at most.
@@ -46,10 +47,9 @@ const GIVEN: &[(&str, &str)] = &[
 /// Whether a run of this seed breaks the claim.
 pub(super) fn is_accused(target: &str, bug: Option<&str>, given: &str, seed: u64) -> bool {
     let bug = bug.map_or(String::new(), |bug| format!("--bug {bug}"));
-    let words =
-        format!("tribunal run {target} --on sim --time 12s --rate 150 --seed {seed} {given} {bug}");
-    let words: Vec<String> = words.split_whitespace().map(str::to_owned).collect();
-    let tried = attempt(&words, &|| false).expect("it can be run").expect("nobody ends it");
+    let words = format!("{target} --on sim --time 12s --rate 150 --seed {seed} {given} {bug}");
+    let observed = Observation::simulate(crate::support::cases::case_of(&words), &|| false);
+    let tried = &observed.expect("it can be run").expect("nobody ends it").tried;
     assert!(!matches!(tried.outcome, CaseOutcome::Panicked(_)), "{words:?}: {:?}", tried.outcome);
     matches!(tried.outcome, CaseOutcome::Violation(_))
 }

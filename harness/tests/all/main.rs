@@ -22,6 +22,7 @@ mod model_laws;
 mod model_programs;
 mod namesake;
 mod output;
+mod own_protocol;
 mod pairs;
 mod recorded_meanings;
 mod reference;

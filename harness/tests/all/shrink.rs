@@ -1,47 +1,36 @@
 //! Shrinking: a failing run becomes one that a person can read, still breaks the same claim, and is
 //! the same whoever shrinks it.
 
+use crate::support::cases::{case_of, played};
 use crate::support::tribunal;
 use checkers_core::verdict::Verdict;
-use harness::case::{Case, Part, from_words};
-use harness::judge::judge_case;
-use harness::runner::simulated::{Simulated, play};
-use harness::shrink::{ShrinkBudget, Shrunk, shrink};
-use harness_case::cli;
+use harness_case::{RunPart, TestCase};
 use harness_config::exit::Failure;
-use harness_config::terminal::progress::Progress;
-use harness_run::runner::recorder::Recorder;
 use harness_run::runner::script::script_of;
+use harness_run::verdict::judge::judge_in_memory;
+use harness_search::shrink::{ShrinkBudget, Shrunk, shrink_in_memory};
 
-fn case(words: &str) -> Case {
-    let words = format!("tribunal run raft --on sim --clients 5 {words}");
-    let words: Vec<String> = words.split_whitespace().map(str::to_owned).collect();
-    Case::of(from_words(&words).expect("a run")).expect("a case")
+fn case(words: &str) -> TestCase {
+    case_of(&format!("raft --on sim --clients 5 {words}"))
 }
 
-fn played(case: &Case) -> Simulated {
-    let recorder = Recorder::in_memory(case.request.args.nodes);
-    let mut silent = Progress::new(cli::Progress::None);
-    play(case, recorder, None, &|| false, &mut silent).expect("it can be played")
+fn shrink(case: &TestCase, checker: &str, runs: u64) -> Result<Shrunk, Failure> {
+    shrink_in_memory(case.clone(), Some(checker), ShrinkBudget::runs(runs), &|| false, &mut |_| {})
 }
 
 /// The checker whose claim the case breaks.
-fn broken(case: &Case) -> Option<String> {
-    let judgements = judge_case(case, &played(case).recorded.history).judgements;
+fn broken(case: &TestCase) -> Option<String> {
+    let judgements = judge_in_memory(case, &played(case).recorded.history).judgements;
     let invalid = |verdict: &Verdict| matches!(verdict, Verdict::Invalid { .. });
     judgements.into_iter().find(|judged| invalid(&judged.verdict)).map(|judged| judged.checker)
 }
 
 /// The first case of these words and some seed that breaks a claim, and which checker says so.
-fn failing(words: &str) -> (Case, String) {
+fn failing(words: &str) -> (TestCase, String) {
     let cases = (1..60).map(|seed| case(&format!("{words} --seed {seed}")));
     let mut failing = cases.filter_map(|case| Some((broken(&case)?, case)));
     let (checker, case) = failing.next().expect("one of the seeds shows the bug");
     (case, checker)
-}
-
-fn shrunk_within(case: &Case, checker: &str, runs: u64) -> Shrunk {
-    shrink(case, checker, &ShrinkBudget::runs(runs), &|| false).expect("it fails")
 }
 
 #[test]
@@ -52,17 +41,18 @@ fn a_planted_bug_is_shrunk_to_a_few_operations_and_faults() {
         ("--bug snapshot-forgets-last --faults kill --set snapshot-every=5 --time 10s", 3),
     ] {
         let (case, checker) = failing(words);
-        let shrunk = shrunk_within(&case, &checker, 1200);
-        assert!(shrunk.before.operations > 500, "{words}: {:?}", shrunk.before);
-        assert!(shrunk.operations <= 10, "{words}: {shrunk:#?}");
-        assert!(shrunk.faults <= faults_max, "{words}: {shrunk:#?}");
-        assert!(shrunk.case.request.args.nodes <= 3, "{words}: {shrunk:#?}");
-        assert!(shrunk.runs <= 1200, "{words}: {} runs", shrunk.runs);
+        let Shrunk { best, before, after, .. } = shrink(&case, &checker, 1200).expect("it fails");
+        assert!(before.operations > 500, "{words}: {before:?}");
+        assert!(after.operations <= 10, "{words}: {after:?}");
+        assert!(after.faults <= faults_max, "{words}: {after:?}");
+        assert!(best.case.spec.nodes <= 3, "{words}: {after:?}");
+        assert!(after.runs <= 1200, "{words}: {} runs", after.runs);
         // Stored and read again it is the same run.
-        let words = shrunk.case.request.words();
-        let again = Case { request: from_words(&words).expect("a run"), ..shrunk.case.clone() };
-        assert_eq!(broken(&again), Some(checker), "{words:?}");
-        assert_eq!(played(&again).simulated_ns, shrunk.simulated_ns);
+        let words = best.case.words()[2..].join(" ");
+        let again =
+            TestCase { plan: best.case.plan, operations: best.case.operations, ..case_of(&words) };
+        assert_eq!(broken(&again), Some(checker), "{words}");
+        assert_eq!(played(&again).simulated_ns, after.simulated_ns);
     }
 }
 
@@ -95,9 +85,16 @@ fn the_same_budget_of_runs_gives_the_same_result_on_one_core_and_on_two() {
     let (case, checker) = failing("--bug early-ack --faults partition-leader,kill-one --time 10s");
     let on = |threads: usize| {
         let pool = rayon::ThreadPoolBuilder::new().num_threads(threads).build().expect("threads");
-        let shrunk = pool.install(|| shrunk_within(&case, &checker, 250));
-        let Shrunk { case, steps, runs, simulated_ns, .. } = shrunk;
-        (case.request.words(), case.plan, case.operations, steps, runs, simulated_ns)
+        let Shrunk { best, changes, after, .. } =
+            pool.install(|| shrink(&case, &checker, 250)).expect("it fails");
+        (
+            best.case.words(),
+            best.case.plan,
+            best.case.operations,
+            changes,
+            after.runs,
+            after.simulated_ns,
+        )
     };
     assert_eq!(on(1), on(2));
 }
@@ -105,7 +102,7 @@ fn the_same_budget_of_runs_gives_the_same_result_on_one_core_and_on_two() {
 #[test]
 fn a_case_that_keeps_its_promise_cannot_be_shrunk() {
     let case = case("--faults none --time 2s --seed 1");
-    let refused = shrink(&case, "linearizable", &ShrinkBudget::runs(100), &|| false);
+    let refused = shrink(&case, "linearizable", 100);
     assert!(matches!(&refused, Err(Failure::Nothing(why)) if why.contains("nothing to shrink")));
 }
 
@@ -113,15 +110,15 @@ fn a_case_that_keeps_its_promise_cannot_be_shrunk() {
 fn a_run_that_is_written_down_as_a_script_is_the_same_run() {
     let drawn = case("--faults mixed --time 8s --seed 5");
     let recorded = played(&drawn).recorded.history;
-    let script = script_of(&recorded, drawn.request.args.clients);
-    assert!(script.iter().any(|op| op.part == Part::FinalReads));
-    let written = Case { operations: Some(script.clone()), ..drawn };
+    let script = script_of(&recorded, drawn.spec.clients);
+    assert!(script.iter().any(|op| op.part == RunPart::FinalReads));
+    let written = TestCase { operations: Some(script.clone()), ..drawn };
     let again = played(&written).recorded.history;
     // A script ends its main phase earlier, which changes when each thread's final reads begin.
-    let repeated = script_of(&again, written.request.args.clients);
+    let repeated = script_of(&again, written.spec.clients);
     let [repeated, script] = [repeated, script].map(|mut ops| {
-        ops.iter_mut().filter(|op| op.part == Part::FinalReads).for_each(|op| op.at_ns = 0);
-        ops.sort_by_key(|op| (op.part == Part::FinalReads).then_some(op.thread));
+        ops.iter_mut().filter(|op| op.part == RunPart::FinalReads).for_each(|op| op.at_ns = 0);
+        ops.sort_by_key(|op| (op.part == RunPart::FinalReads).then_some(op.thread));
         ops
     });
     assert_eq!(repeated, script);

@@ -146,14 +146,14 @@ fn a_browser_of_this_machine_sees_the_store_and_nothing_else() {
 
 #[test]
 fn a_test_of_ones_own_says_why_it_failed_and_where_the_report_is() {
-    harness::testing::assert_valid("raft --time 10s");
-    let store = tempfile::tempdir().unwrap();
-    let words = format!("raft {BROKEN} --time 20s --store {}", store.path().display());
-    let why = harness::testing::check(&words).unwrap_err();
+    let (test, store) = (::tribunal::Test::new("stored", "register"), tempfile::tempdir().unwrap());
+    let run = |words: &str| test.run(&format!("{words} --store {}", store.path().display()));
+    run("raft --time 10s --seed 1").unwrap().assert_valid();
+    let why = run(&format!("raft {BROKEN} --time 20s")).unwrap().to_string();
     let report = why.lines().find_map(|line| line.strip_prefix("report: ")).unwrap();
     assert!(why.starts_with("invalid: a read ") && Path::new(report).is_file(), "{why}");
-    assert!(harness::testing::check("raft --on local").is_err());
-    assert!(harness::testing::check("rafd").unwrap_err().contains("did you mean \"raft\"?"));
+    assert!(run("raft --on local").is_err());
+    assert!(run("rafd").unwrap_err().to_string().contains("did you mean \"raft\"?"));
 }
 
 #[test]

@@ -23,10 +23,10 @@ macro_rules! tests {
 }
 
 fn main() -> ExitCode {
-    targets::external::clients::add(&[&toy::Toy]);
+    targets_clients::drivers::add(&[&toy::Toy]);
     let arguments: Vec<String> = std::env::args().skip(1).collect();
     match arguments.first().map(String::as_str) {
-        Some("run" | "try" | "check" | "node") => return harness::main_with(&[]),
+        Some("run" | "try" | "check" | "node") => return tribunal::main_with(&[]),
         Some("serve-toy") => serve(&arguments[1]).expect("the toy's server listens"),
         _ => {
             let tests = tests![

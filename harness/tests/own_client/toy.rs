@@ -8,16 +8,16 @@
 use checkers::history::{Datum, Op, Outcome};
 use std::io;
 use std::net::SocketAddr;
-use targets::address_book::AddressBook;
-use targets::client::{AnyClient, Client};
-use targets::external::clients::{
+use targets_clients::description::Start;
+use targets_clients::drivers::{
     ClientConfig, ClientDriver, ConfigError, Connection, Key, database_interface, login_refused,
 };
-use targets::external::description::Start;
-use targets::interfaces::Interface;
-use targets::links::NodeId;
-use targets::remote_client::ClientOptions;
-use targets::tap::Tap;
+use targets_core::address_book::AddressBook;
+use targets_core::client::{AnyClient, Client};
+use targets_core::interfaces::Interface;
+use targets_core::links::NodeId;
+use targets_core::remote_client::ClientOptions;
+use targets_core::tap::Tap;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio::time::timeout;

@@ -14,8 +14,11 @@ use std::process::{Command, ExitCode};
 fn main() -> ExitCode {
     nemesis::registry::add(&[&[toy::NAP, hiccup::HICCUP][..], &hiccup::BROKEN].concat());
     // Nodes and the runs of a hunt are this program too, and get a subcommand.
-    if std::env::args().nth(1).is_some_and(|it| harness::parser().find_subcommand(it).is_some()) {
-        return harness::main_with(&[]);
+    if std::env::args()
+        .nth(1)
+        .is_some_and(|it| harness_case::cli::invocation::parser().find_subcommand(it).is_some())
+    {
+        return tribunal::main_with(&[]);
     }
     let trial = |name: &str, test: fn(&Path)| {
         Trial::test(name, move || {

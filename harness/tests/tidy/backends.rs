@@ -27,7 +27,7 @@ const BRANCHES: &[&str] = &[
 fn only_backends_branch_on_an_environment() {
     let mut complaints = Vec::new();
     for (file, text) in files() {
-        let may_know = file.contains("/compat/") || MAY_KNOW.iter().any(|at| file.starts_with(at));
+        let may_know = MAY_KNOW.iter().any(|at| file.starts_with(at));
         if !file.contains("/src/") || file.ends_with("tests.rs") || may_know {
             continue;
         }
@@ -52,10 +52,7 @@ fn the_program_does_not_find_systems_through_the_released_registry() {
     ];
     let mut complaints = Vec::new();
     for (file, text) in files() {
-        if !(file.starts_with("harness/") && file.contains("/src/"))
-            || file.contains("/compat/")
-            || file.ends_with("tests.rs")
-        {
+        if !(file.starts_with("harness/") && file.contains("/src/")) || file.ends_with("tests.rs") {
             continue;
         }
         for (number, line) in product_code(&text) {

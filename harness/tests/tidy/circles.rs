@@ -116,12 +116,7 @@ impl Source {
 
 impl<'ast> Visit<'ast> for Source {
     fn visit_item_use(&mut self, item: &'ast syn::ItemUse) {
-        let used = self.paths.clone();
         self.import(&item.tree, &[]);
-        // Exporting an adapter at its released path is no use of it.
-        if matches!(item.vis, syn::Visibility::Public(_)) {
-            self.paths.retain(|path| used.contains(path) || path.iter().all(|it| it != "compat"));
-        }
     }
 
     fn visit_path(&mut self, path: &'ast syn::Path) {

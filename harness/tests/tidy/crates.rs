@@ -3,7 +3,7 @@
 use super::{assert_none, files, root};
 use std::fs;
 
-/// The public crates, and the others that each may use. The same holds for their inner crates.
+/// The top-level directories, and the others whose crates each may use.
 pub(super) const ARROWS: &[(&str, &[&str])] = &[
     ("checkers", &[]),
     ("reports", &["checkers"]),
@@ -90,7 +90,11 @@ fn crates_depend_on_one_another_only_along_the_arrows() {
     assert_eq!(directories.len(), ARROWS.len() + LAYERS.len(), "each crate has a row");
     for manifest in directories.iter().map(|it| manifest(it)) {
         let package = manifest["package"]["name"].as_str().unwrap();
-        assert!(manifest["dependencies"].get("test-support").is_none(), "{package} would ship it");
+        let shipped = manifest.get("dependencies");
+        assert!(
+            shipped.is_none_or(|it| it.get("test-support").is_none()),
+            "{package} would ship it"
+        );
         let tables = ["dependencies", "dev-dependencies", "build-dependencies"];
         for (name, entry) in tables.iter().filter_map(|it| manifest.get(*it)?.as_table()).flatten()
         {

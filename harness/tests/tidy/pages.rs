@@ -182,7 +182,8 @@ fn commands_on_pages_are_accepted() {
         // The shell replaces this variable with a number.
         for (number, command) in commands(&text.replace("$RANDOM", "1")) {
             seen += 1;
-            if let Err(error) = harness::parser().try_get_matches_from(&command)
+            if let Err(error) =
+                harness_case::cli::invocation::parser().try_get_matches_from(&command)
                 && error.use_stderr()
             {
                 let why = error.to_string();

@@ -58,8 +58,7 @@ fn no_other_file_names_a_system_or_a_workload() {
         if !file.contains("/src/") || file.ends_with("tests.rs") || file.starts_with("checkers/") {
             continue;
         }
-        // Released items may be about one system, and have to stay.
-        if file.contains("/src/compat/") || file.ends_with("/api.rs") {
+        if file.ends_with("/api.rs") {
             continue;
         }
         let mentions = |name| text.contains(name) || text.contains(&module(name));
@@ -93,6 +92,6 @@ fn no_other_file_names_a_system_or_a_workload() {
 
 #[test]
 fn a_module_is_known_by_its_whole_name() {
-    assert!(takes_from("use targets::raft::Raft;", "raft"));
+    assert!(takes_from("use targets_systems::bundled::raft::Raft;", "raft"));
     assert!(!takes_from("craft::x()", "raft") && !takes_from("a raft: wood", "raft"));
 }

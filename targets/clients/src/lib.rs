@@ -1,5 +1,5 @@
 //! Clients of users' systems, and the parts of a system file that they read. `clients` has a driver
-//! for each protocol; `targets::external` lists the other modules.
+//! for each protocol.
 
 #![allow(missing_docs, missing_debug_implementations, reason = "for items that are not public API")]
 

@@ -32,7 +32,6 @@ pub mod growing_list;
 pub mod image_defaults;
 pub mod inspection;
 pub mod interfaces;
-pub mod kv_client;
 pub mod links;
 pub mod markers;
 pub mod member_commands;

@@ -219,3 +219,6 @@ impl Client for RemoteClient {
         outcome
     }
 }
+
+#[cfg(test)]
+mod tests;

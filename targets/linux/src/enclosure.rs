@@ -83,7 +83,7 @@ struct Report {
 /// If the process has a second thread.
 pub fn enter() -> Result<Entered, Refused> {
     let facts = Facts::read();
-    let refused = |piece, errno| Refused::from_errno(piece, "", errno, &facts);
+    let refused = |piece, errno| Refused::explain(piece, "", errno, &facts);
     if facts.capabilities.is_none() {
         return Err(refused(Piece::Proc, Errno::ENOENT));
     }

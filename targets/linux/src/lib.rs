@@ -21,7 +21,6 @@
 pub mod child_watch;
 pub mod clock;
 pub mod cluster;
-pub mod compat;
 pub mod descriptor_limit;
 pub mod disk;
 pub mod enclosure;

@@ -286,7 +286,7 @@ fn configure(site: &Site, position: usize, endpoints: &[Endpoint]) -> Result<(),
 }
 
 fn refused(piece: Piece, detail: &str, errno: Errno) -> NamespaceError {
-    Refused::from_errno(piece, detail, errno, &Facts::read()).into()
+    Refused::explain(piece, detail, errno, &Facts::read()).into()
 }
 
 fn refused_by(piece: Piece, error: &NetlinkError) -> NamespaceError {

@@ -127,18 +127,7 @@ pub struct Refused {
 
 impl Refused {
     /// Finds out from the facts why `piece` was refused with `errno`.
-    pub fn explain(
-        piece: Piece,
-        detail: &str,
-        errno: released_nix::errno::Errno,
-        facts: &Facts,
-    ) -> Self {
-        Self::from_errno(piece, detail, Errno::from_raw(errno as i32), facts)
-    }
-
-    /// Like [`Self::explain`], for the version of nix that the workspace uses.
-    #[doc(hidden)]
-    pub fn from_errno(piece: Piece, detail: &str, errno: Errno, facts: &Facts) -> Self {
+    pub fn explain(piece: Piece, detail: &str, errno: Errno, facts: &Facts) -> Self {
         let detail = if detail.is_empty() {
             errno.desc().to_lowercase()
         } else {
@@ -213,7 +202,6 @@ mod tests {
     use nix::errno::Errno;
 
     fn says(piece: Piece, errno: Errno, facts: &Facts) -> String {
-        let errno = released_nix::errno::Errno::from_raw(errno as i32);
         Refused::explain(piece, "", errno, facts).to_string()
     }
 

@@ -9,7 +9,6 @@ mod node_disk;
 mod node_network;
 mod node_support;
 mod own;
-mod own_protocol;
 mod paxos;
 mod raft;
 mod scripts;

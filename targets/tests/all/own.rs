@@ -7,13 +7,13 @@ use std::io::{BufRead, BufReader, Read, Write};
 use std::net::{SocketAddr, TcpListener, TcpStream};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
-use targets::own::{Configuration, OwnSystem};
 use targets_core::client::Client;
 use targets_core::interfaces::Interface;
 use targets_core::links::NodeId;
 use targets_core::remote_client::ClientOptions;
 use targets_core::seed::{Seed, Stream};
 use targets_core::system::{ClientSeat, System};
+use targets_external::{ExternalSystem, SystemConfig};
 
 const OPERATIONS: i64 = 400;
 
@@ -87,7 +87,7 @@ fn whatever_a_server_answers_nobody_is_accused_for_it() {
     let client = json!({"http": "http://{ip}:{port}", "write": write, "read": read});
     let description = json!({"system": {"name": "kv", "start": "kv"}, "client": client});
     let description = serde_json::from_value(description).expect("it is one");
-    let system = OwnSystem(Configuration { folder: "/".into(), description });
+    let system = ExternalSystem::new(SystemConfig::new("/".into(), description));
     let addresses: Arc<[SocketAddr]> = [address].into();
     let options = ClientOptions { op_timeout: Duration::from_secs(30), ..Default::default() };
     let log = std::path::Path::new("/dev/null");

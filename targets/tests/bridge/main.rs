@@ -12,12 +12,12 @@ use libtest_mimic::{Arguments, Failed, Trial};
 use node::Seen;
 use std::process::{Command, ExitCode, Stdio};
 use std::time::{Duration, Instant};
-use targets::local::{Fabric, Local, LocalSpec};
 use targets_core::environment::{Environment, NodeEvent};
 use targets_core::links::{Endpoint, Link, LinkMatrix, NodeId};
 use targets_core::seed::Seed;
 use targets_docker::compose;
 use targets_docker::engine::Engine;
+use targets_linux::cluster::{ClusterSpec, Deployment, RealCluster};
 use test_support::prerequisite::{Prerequisite, why_command_fails};
 
 const TEST: &str = "slow::containers_of_others_see_what_was_asked_of_their_links";
@@ -132,18 +132,14 @@ impl Shop {
         let mut services = compose::find(&engine, &file, &names).unwrap();
         services.clients =
             docker(&["inspect", "-f", "{{.Id}}", &self.container("clients")]).unwrap();
-        let spec = LocalSpec {
-            nodes: 3,
-            run_dir: self.folder.path().to_owned(),
-            program: "nobody".into(),
-            args: Vec::new(),
-            environment: Vec::new(),
-            node_file: Box::new(|_, _| Vec::new()),
+        let (directory, node_file) =
+            (self.folder.path().to_owned(), Box::new(|_, _: &[_]| Vec::new()));
+        let spec = ClusterSpec {
             parse_status: |_| None,
-            seed: Seed(7),
-            fabric: Fabric::Services(Box::leak(Box::new(services))),
+            ..ClusterSpec::new(3, directory, "nobody".into(), node_file, Seed(7))
         };
-        let mut world = Local::build(spec).unwrap();
+        let services: &'static _ = Box::leak(Box::new(services));
+        let mut world = Deployment::build(&services, spec).unwrap();
         for node in 0..3 {
             world.start(NodeId(node)).unwrap();
         }
@@ -212,11 +208,11 @@ impl Shop {
     }
 }
 
-fn await_serving(world: &mut Local, nodes: usize) {
+fn await_serving(world: &mut RealCluster, nodes: usize) {
     await_news(world, nodes, |event| *event == NodeEvent::Serving);
 }
 
-fn await_news(world: &mut Local, mut count: usize, wanted: impl Fn(&NodeEvent) -> bool) {
+fn await_news(world: &mut RealCluster, mut count: usize, wanted: impl Fn(&NodeEvent) -> bool) {
     let deadline = Instant::now() + Duration::from_secs(30);
     while count > 0 {
         assert!(Instant::now() < deadline, "{count} did not come");

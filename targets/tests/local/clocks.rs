@@ -5,10 +5,11 @@ use crate::missing::exit_if_missing;
 use std::fs;
 use std::path::Path;
 use std::time::{SystemTime, UNIX_EPOCH};
-use targets::local::Local;
-use targets::local::enclosure::Enclosed;
 use targets_core::environment::{Clock, Environment, NodeEvent};
 use targets_core::links::NodeId;
+use targets_linux::cluster::Deployment;
+use targets_linux::enclosure::Enclosed;
+use targets_linux::local::Namespaces;
 use test_support::prerequisite::Prerequisite;
 
 const FIRST: NodeId = NodeId(0);
@@ -22,9 +23,10 @@ fn now_s() -> u64 {
 }
 
 pub(crate) fn what_a_node_starts_has_its_clocks_from_the_start(enclosed: Enclosed, folder: &Path) {
-    let spec = shell(1, enclosed, folder, PROGRAM);
-    exit_if_missing(Prerequisite::Clocks, spec.fabric.lacks_clocks());
-    let mut local = Local::build(spec).unwrap();
+    let spec = shell(1, folder, PROGRAM);
+    let namespaces = Namespaces::new(enclosed);
+    exit_if_missing(Prerequisite::Clocks, namespaces.capabilities().clock.err());
+    let mut local = namespaces.build(spec).unwrap();
     local.follow_clocks();
     let ahead = Clock { offset_ms: HOUR_S as i64 * 1000, ..Clock::default() };
     let mut start = |clock: &Clock| {

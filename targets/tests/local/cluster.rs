@@ -4,11 +4,14 @@ use crate::missing::{exit_as_missing, exit_if_missing};
 use std::net::UdpSocket;
 use std::path::Path;
 use std::time::{Duration, Instant};
-use targets::local::enclosure::Enclosed;
-use targets::local::{BuildError, Fabric, Local, LocalSpec};
 use targets_core::environment::{Environment, LinkSeen, NodeEvent, NodeNews};
 use targets_core::links::{Endpoint, Link, LinkMatrix, NodeId};
 use targets_core::seed::Seed;
+use targets_linux::cluster::{ClusterError, ClusterSpec, Deployment, NodeFile, RealCluster};
+use targets_linux::enclosure::Enclosed;
+use targets_linux::local::Namespaces;
+use targets_linux::namespace::NamespaceError;
+use targets_linux::refusal::Refused;
 use test_support::prerequisite::Prerequisite;
 
 /// Longer than anything takes that happens at all.
@@ -17,45 +20,49 @@ pub(crate) const PATIENCE: Duration = Duration::from_secs(20);
 pub(crate) const N1: Endpoint = Endpoint::Node(NodeId(0));
 pub(crate) const N2: Endpoint = Endpoint::Node(NodeId(1));
 
-pub(crate) fn spec(nodes: u8, fabric: Fabric, folder: &Path) -> LocalSpec {
-    LocalSpec {
-        nodes,
-        run_dir: folder.to_owned(),
-        program: std::env::current_exe().unwrap(),
+pub(crate) fn spec(nodes: u8, folder: &Path) -> ClusterSpec {
+    let program = std::env::current_exe().unwrap();
+    let node_file: NodeFile =
+        Box::new(|node, addresses| addresses[usize::from(node.0)].to_string().into_bytes());
+    ClusterSpec {
         args: vec!["--node".into()],
-        environment: Vec::new(),
-        node_file: Box::new(|node, addresses| {
-            addresses[usize::from(node.0)].to_string().into_bytes()
-        }),
         parse_status: |line| (line == "serving").then_some(NodeEvent::Serving),
-        seed: Seed(7),
-        fabric,
+        ..ClusterSpec::new(nodes, folder.to_owned(), program, node_file, Seed(7))
     }
 }
 
 /// Nodes that run a shell's program, which finds the path of its file in `$0`.
-pub(crate) fn shell(nodes: u8, enclosed: Enclosed, folder: &Path, program: &str) -> LocalSpec {
-    LocalSpec {
+pub(crate) fn shell(nodes: u8, folder: &Path, program: &str) -> ClusterSpec {
+    ClusterSpec {
         program: "/bin/sh".into(),
         args: vec!["-c".into(), program.into()],
-        ..spec(nodes, Fabric::Namespaces(enclosed), folder)
+        ..spec(nodes, folder)
     }
 }
 
 /// A cluster with disks that can fail.
-pub(crate) fn with_disks(spec: LocalSpec) -> Local {
-    exit_if_missing(Prerequisite::Fuse, spec.fabric.lacks_disks());
-    let mut local = Local::build(spec).unwrap();
+pub(crate) fn with_disks(enclosed: Enclosed, spec: ClusterSpec) -> RealCluster {
+    let namespaces = Namespaces::new(enclosed);
+    exit_if_missing(Prerequisite::Fuse, namespaces.capabilities().disk.err());
+    let mut local = namespaces.build(spec).unwrap();
     local.add_disks().unwrap();
     local
 }
 
+/// What the machine has refused, if that is the error.
+pub(crate) fn refusal_in(error: &ClusterError) -> Option<&Refused> {
+    let ClusterError::Environment(error) = error else { return None };
+    let NamespaceError::Refused(refused) = error.downcast_ref()? else { return None };
+    Some(refused)
+}
+
 /// A cluster whose nodes do not run.
-pub(crate) fn build(nodes: u8, enclosed: Enclosed, folder: &Path) -> Local {
-    let mut local = match Local::build(spec(nodes, Fabric::Namespaces(enclosed), folder)) {
-        Err(BuildError::Refused(refused)) => exit_as_missing(Prerequisite::Namespaces, &refused),
-        built => built.unwrap(),
-    };
+pub(crate) fn build(nodes: u8, enclosed: Enclosed, folder: &Path) -> RealCluster {
+    let built = Namespaces::new(enclosed).build(spec(nodes, folder));
+    if let Some(refused) = built.as_ref().err().and_then(refusal_in) {
+        exit_as_missing(Prerequisite::Namespaces, refused);
+    }
+    let mut local = built.unwrap();
     if is_offloaded() {
         offload(&mut local);
     }
@@ -68,7 +75,7 @@ pub(crate) fn is_offloaded() -> bool {
 }
 
 /// Only `nft` can excuse a failure, or a mistake in our rules would look like an old kernel.
-pub(crate) fn offload(local: &mut Local) {
+pub(crate) fn offload(local: &mut RealCluster) {
     let Err(error) = local.offload_clear_links() else { return };
     let rules = "table netdev t { flags owner; chain c { \
         type filter hook ingress device lo priority 0; fwd to lo; }; }";
@@ -78,13 +85,13 @@ pub(crate) fn offload(local: &mut Local) {
 }
 
 /// A cluster that serves.
-pub(crate) fn running(nodes: u8, enclosed: Enclosed, folder: &Path) -> Local {
+pub(crate) fn running(nodes: u8, enclosed: Enclosed, folder: &Path) -> RealCluster {
     let mut local = build(nodes, enclosed, folder);
     start_all(&mut local);
     local
 }
 
-pub(crate) fn start_all(local: &mut Local) {
+pub(crate) fn start_all(local: &mut RealCluster) {
     for node in 0..local.nodes() {
         local.start(NodeId(node)).unwrap();
     }
@@ -98,7 +105,7 @@ pub(crate) fn start_all(local: &mut Local) {
 }
 
 /// Waits for the first news of a node.
-pub(crate) fn await_news(local: &mut Local, node: NodeId) -> NodeNews {
+pub(crate) fn await_news(local: &mut RealCluster, node: NodeId) -> NodeNews {
     let mut found = None;
     await_true("there is news", || {
         found = local.news().into_iter().find(|news| news.node == node);
@@ -116,13 +123,13 @@ pub(crate) fn await_true(what: &str, mut is_true: impl FnMut() -> bool) {
 }
 
 /// Sets one link, and all others clear.
-pub(crate) fn set_one(local: &mut Local, from: Endpoint, to: Endpoint, link: Link) {
+pub(crate) fn set_one(local: &mut RealCluster, from: Endpoint, to: Endpoint, link: Link) {
     let mut matrix = LinkMatrix::clear(local.nodes());
     *matrix.link_mut(from, to) = link;
     local.set_links(&matrix).unwrap();
 }
 
-pub(crate) fn heal(local: &mut Local) {
+pub(crate) fn heal(local: &mut RealCluster) {
     local.set_links(&LinkMatrix::clear(local.nodes())).unwrap();
 }
 
@@ -134,7 +141,7 @@ pub(crate) fn seen_of(seen: &[LinkSeen], from: Endpoint, to: Endpoint) -> LinkSe
 pub(crate) struct Echo(UdpSocket);
 
 impl Echo {
-    pub(crate) fn open(local: &Local) -> Self {
+    pub(crate) fn open(local: &RealCluster) -> Self {
         let (network, server) = (local.clients_network(), local.addresses()[0]);
         let socket = std::thread::spawn(move || {
             network.enter().unwrap();
@@ -147,7 +154,7 @@ impl Echo {
 
     /// Sends datagrams, never more at a time than the sockets on their way can hold: it waits until
     /// the switch has counted them.
-    pub(crate) fn send(&self, local: &Local, datagrams: &[Vec<u8>]) {
+    pub(crate) fn send(&self, local: &RealCluster, datagrams: &[Vec<u8>]) {
         let handled = || {
             let seen = local.link_counters(Endpoint::Clients, N1);
             (seen.passed + seen.dropped).max(seen.delayed)

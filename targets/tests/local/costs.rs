@@ -6,11 +6,12 @@ use std::io::Write;
 use std::path::Path;
 use std::process::ExitCode;
 use std::time::{Duration, Instant};
-use targets::local::enclosure::Enclosed;
-use targets::local::{Fabric, Local, LocalSpec};
 use targets_core::environment::{Clock, Environment, NodeEvent};
 use targets_core::links::NodeId;
 use targets_core::protocol::Note;
+use targets_linux::cluster::{ClusterSpec, Deployment, RealCluster};
+use targets_linux::enclosure::Enclosed;
+use targets_linux::local::Namespaces;
 
 const FIRST: NodeId = NodeId(0);
 const CALLS: u32 = 1_000_000;
@@ -47,12 +48,12 @@ fn said(line: &str) -> Option<NodeEvent> {
 /// Prints both costs with and without faults.
 pub(crate) fn measure(enclosed: Enclosed, folder: &Path) {
     for (what, has_faults) in [("as it is", false), ("that can fail", true)] {
-        let spec = LocalSpec {
+        let spec = ClusterSpec {
             args: vec!["--costs".into()],
             parse_status: said,
-            ..spec(1, Fabric::Namespaces(enclosed), &folder.join(what))
+            ..spec(1, &folder.join(what))
         };
-        let mut local = Local::build(spec).unwrap();
+        let mut local = Namespaces::new(enclosed).build(spec).unwrap();
         if has_faults {
             local.follow_clocks();
             // An ordinary user may be denied /dev/fuse.
@@ -62,7 +63,7 @@ pub(crate) fn measure(enclosed: Enclosed, folder: &Path) {
             }
         }
         local.start(FIRST).unwrap();
-        let print = |local: &mut Local, clock: &str| {
+        let print = |local: &mut RealCluster, clock: &str| {
             // What was measured while the clock was set says nothing.
             await_news(local, FIRST);
             let NodeEvent::Note(Note::Sometimes { place }) = await_news(local, FIRST).what else {

@@ -3,10 +3,10 @@
 use crate::cluster::{await_news, shell, with_disks};
 use std::fs;
 use std::path::Path;
-use targets::local::enclosure::Enclosed;
-use targets::local::{Local, LocalSpec};
 use targets_core::environment::{Disk, Environment, NodeEvent};
 use targets_core::links::NodeId;
+use targets_linux::cluster::{ClusterSpec, RealCluster};
+use targets_linux::enclosure::Enclosed;
 
 const FIRST: NodeId = NodeId(0);
 
@@ -24,13 +24,13 @@ const PROGRAM: &str = "
     echo serving
     exec sleep 1000";
 
-fn start(local: &mut Local) {
+fn start(local: &mut RealCluster) {
     local.start(FIRST).unwrap();
     assert_eq!(await_news(local, FIRST).what, NodeEvent::Serving);
 }
 
 pub(crate) fn a_power_failure_takes_what_was_not_synced(enclosed: Enclosed, folder: &Path) {
-    let mut local = with_disks(shell(1, enclosed, folder, PROGRAM));
+    let mut local = with_disks(enclosed, shell(1, folder, PROGRAM));
     let read = |name: &str| fs::read_to_string(folder.join("nodes/n1").join(name)).ok();
     start(&mut local);
     local.kill(FIRST).unwrap();
@@ -47,7 +47,7 @@ pub(crate) fn a_power_failure_takes_what_was_not_synced(enclosed: Enclosed, fold
 }
 
 pub(crate) fn a_disk_that_lies_loses_what_was_synced(enclosed: Enclosed, folder: &Path) {
-    let mut local = with_disks(shell(1, enclosed, folder, PROGRAM));
+    let mut local = with_disks(enclosed, shell(1, folder, PROGRAM));
     local.set_disk(FIRST, &Disk { lies: true, ..Disk::default() }).unwrap();
     start(&mut local);
     assert!(folder.join("nodes/n1/data/log").exists());
@@ -65,8 +65,8 @@ const LOOKS: &str = "
 
 pub(crate) fn a_full_disk_and_unreadable_blocks(enclosed: Enclosed, folder: &Path) {
     let parse_status = |line: &str| Some(NodeEvent::Died { how: line.to_owned() });
-    let spec = shell(1, enclosed, folder, LOOKS);
-    let mut local = with_disks(LocalSpec { parse_status, ..spec });
+    let spec = shell(1, folder, LOOKS);
+    let mut local = with_disks(enclosed, ClusterSpec { parse_status, ..spec });
     let works = Disk::default();
     for (disk, wanted) in [
         (works, "fits, readable"),

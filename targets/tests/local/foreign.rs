@@ -6,10 +6,10 @@ use crate::missing::exit_if_missing;
 use std::io::{BufRead, BufReader, Write};
 use std::path::Path;
 use std::process::{Command, Output, Stdio};
-use targets::local::enclosure::Enclosed;
-use targets::local::{Local, LocalSpec};
 use targets_core::environment::{Disk, Environment};
 use targets_core::links::NodeId;
+use targets_linux::cluster::{ClusterSpec, RealCluster};
+use targets_linux::enclosure::Enclosed;
 use test_support::prerequisite::{Prerequisite, why_command_fails};
 
 const ETCD_NODES: u8 = 3;
@@ -26,23 +26,27 @@ const REDIS: &str = "
     exec redis-server --bind \"$IP\" --port 6379 --protected-mode no --dir data --save '' \\
         --appendonly yes --appendfsync ";
 
-fn build(enclosed: Enclosed, folder: &Path, nodes: u8, program: &str) -> Local {
-    with_disks(LocalSpec {
-        node_file: Box::new(|node, addresses| {
-            let ips: Vec<String> = addresses.iter().map(|one| one.ip().to_string()).collect();
-            let all: Vec<String> = ips.iter().map(|ip| format!("{ip}=http://{ip}:2380")).collect();
-            format!("IP={}\nALL={}\n", ips[usize::from(node.0)], all.join(",")).into_bytes()
-        }),
-        ..shell(nodes, enclosed, folder, program)
-    })
+fn build(enclosed: Enclosed, folder: &Path, nodes: u8, program: &str) -> RealCluster {
+    with_disks(
+        enclosed,
+        ClusterSpec {
+            node_file: Box::new(|node, addresses| {
+                let ips: Vec<String> = addresses.iter().map(|one| one.ip().to_string()).collect();
+                let all: Vec<String> =
+                    ips.iter().map(|ip| format!("{ip}=http://{ip}:2380")).collect();
+                format!("IP={}\nALL={}\n", ips[usize::from(node.0)], all.join(",")).into_bytes()
+            }),
+            ..shell(nodes, folder, program)
+        },
+    )
 }
 
-fn all(local: &Local) -> impl Iterator<Item = NodeId> + use<> {
+fn all(local: &RealCluster) -> impl Iterator<Item = NodeId> + use<> {
     (0..local.nodes()).map(NodeId)
 }
 
 /// Runs something in the clients' network.
-fn among_clients<T: Send>(local: &Local, run: impl FnOnce() -> T + Send) -> T {
+fn among_clients<T: Send>(local: &RealCluster, run: impl FnOnce() -> T + Send) -> T {
     let network = local.clients_network();
     let inside = || {
         network.enter().unwrap();
@@ -51,7 +55,7 @@ fn among_clients<T: Send>(local: &Local, run: impl FnOnce() -> T + Send) -> T {
     std::thread::scope(|scope| scope.spawn(inside).join().unwrap())
 }
 
-fn etcdctl(local: &Local, words: &[&str]) -> Output {
+fn etcdctl(local: &RealCluster, words: &[&str]) -> Output {
     let ends: Vec<String> =
         local.addresses().iter().map(|one| format!("http://{}:2379", one.ip())).collect();
     let mut command = Command::new("etcdctl");
@@ -64,12 +68,12 @@ fn etcd_keeps(enclosed: Enclosed, folder: &Path, disk: Disk) -> (usize, usize) {
     exit_if_missing(Prerequisite::Etcd, why_command_fails(&["etcd", "--version"]));
     exit_if_missing(Prerequisite::Etcd, why_command_fails(&["etcdctl", "--help"]));
     let mut local = build(enclosed, folder, ETCD_NODES, ETCD);
-    let start = |local: &mut Local| {
+    let start = |local: &mut RealCluster| {
         for node in all(local) {
             local.set_disk(node, &disk).unwrap();
             local.start(node).unwrap();
         }
-        let serves = |local: &Local| etcdctl(local, &["get", "nothing"]).status.success();
+        let serves = |local: &RealCluster| etcdctl(local, &["get", "nothing"]).status.success();
         await_true("etcd serves", || serves(local));
     };
     start(&mut local);
@@ -97,7 +101,7 @@ pub(crate) fn etcd_loses_writes_on_a_disk_that_lies(enclosed: Enclosed, folder: 
     println!("kept {kept} of {acknowledged}");
 }
 
-fn redis_cli(local: &Local) -> Command {
+fn redis_cli(local: &RealCluster) -> Command {
     let mut command = Command::new("redis-cli");
     command.args(["-h", &local.addresses()[0].ip().to_string()]);
     command
@@ -109,7 +113,7 @@ fn redis_keeps(enclosed: Enclosed, folder: &Path, sync: &str) -> (u64, u64) {
     exit_if_missing(Prerequisite::Redis, why_command_fails(&["redis-cli", "--version"]));
     let mut local = build(enclosed, folder, 1, &format!("{REDIS}{sync}"));
     let node = NodeId(0);
-    let start = |local: &mut Local| {
+    let start = |local: &mut RealCluster| {
         local.start(node).unwrap();
         await_true("redis serves", || {
             let mut ping = redis_cli(local);

@@ -7,10 +7,11 @@ use std::io::{Read, Write};
 use std::net::TcpStream;
 use std::path::Path;
 use std::time::{Duration, Instant};
-use targets::local::enclosure::Enclosed;
-use targets::local::{Fabric, Local};
 use targets_core::environment::{Environment, LinkSeen};
 use targets_core::links::{Endpoint, Link, LinkMatrix};
+use targets_linux::cluster::{Deployment, RealCluster};
+use targets_linux::enclosure::Enclosed;
+use targets_linux::local::Loopback;
 
 const CLIENTS: Endpoint = Endpoint::Clients;
 const ROUND: Duration = Duration::from_secs(10);
@@ -197,7 +198,7 @@ pub(crate) fn faults_reach_an_open_connection(enclosed: Enclosed, folder: &Path)
 
 /// Prints what the switch costs; run with `cargo test --release --test local -- measure`.
 pub(crate) fn measure(enclosed: Enclosed, folder: &Path) {
-    let mut plain = Local::build(spec(1, Fabric::Loopback, &folder.join("loopback"))).unwrap();
+    let mut plain = Loopback::new().build(spec(1, &folder.join("loopback"))).unwrap();
     start_all(&mut plain);
     let (direct, _) = round_trips(&mut connect(&plain), 10_000);
     drop(plain);
@@ -243,7 +244,7 @@ fn bulk_gigabits_per_s(stream: &mut TcpStream) -> f64 {
     bytes as f64 * 8.0 / 1e9 / began.elapsed().as_secs_f64()
 }
 
-fn flood(local: &Local) -> String {
+fn flood(local: &RealCluster) -> String {
     let echo = Echo::open(local);
     let (before, began) = (local.link_counters(CLIENTS, N1).passed, Instant::now());
     let mut sent = 0_u64;
@@ -260,7 +261,7 @@ fn flood(local: &Local) -> String {
     )
 }
 
-fn connect(local: &Local) -> TcpStream {
+fn connect(local: &RealCluster) -> TcpStream {
     let (network, server) = (local.clients_network(), local.addresses()[0]);
     let stream = std::thread::spawn(move || {
         network.enter().unwrap();

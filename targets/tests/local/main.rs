@@ -34,7 +34,7 @@ use std::os::unix::process::CommandExt;
 use std::path::Path;
 use std::process::{Command, ExitCode, Stdio};
 use std::time::Duration;
-use targets::local::enclosure::{Enclosed, Ended, Entered, enter};
+use targets_linux::enclosure::{Enclosed, Ended, Entered, enter};
 use test_support::prerequisite::Prerequisite;
 
 /// An ordinary user with no rights and no files.

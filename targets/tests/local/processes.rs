@@ -1,15 +1,18 @@
 //! Nodes: their lives, their rights, and clusters that cannot be.
 
-use crate::cluster::{Echo, N1, PATIENCE, await_news, await_true, build, running, spec, start_all};
+use crate::cluster::{
+    Echo, N1, PATIENCE, await_news, await_true, build, refusal_in, running, spec, start_all,
+};
 use std::net::{TcpListener, UdpSocket};
 use std::path::Path;
 use std::time::Duration;
-use targets::local::doctor::{Finding, State, examine};
-use targets::local::enclosure::Enclosed;
-use targets::local::refusal::{Facts, Piece};
-use targets::local::{BuildError, Fabric, Local};
 use targets_core::environment::{Environment, EnvironmentError, NodeEvent, ProcessSeen};
 use targets_core::links::{Endpoint, LinkMatrix, NodeId};
+use targets_linux::cluster::Deployment;
+use targets_linux::enclosure::Enclosed;
+use targets_linux::local::doctor::{Finding, State, examine};
+use targets_linux::local::{Loopback, Namespaces};
+use targets_linux::refusal::{Facts, Piece};
 
 const FIRST: NodeId = NodeId(0);
 
@@ -124,21 +127,18 @@ pub(crate) fn nodes_outlive_the_thread_that_asked(enclosed: Enclosed, folder: &P
 pub(crate) fn a_refused_namespace_is_explained(enclosed: Enclosed, folder: &Path) {
     assert!(!nix::unistd::geteuid().is_root(), "root would set the limit for the whole machine");
     std::fs::write("/proc/sys/user/max_net_namespaces", "0").unwrap();
-    match Local::build(spec(3, Fabric::Namespaces(enclosed), folder)) {
-        Err(BuildError::Refused(refused)) => {
-            assert_eq!(refused.piece, Piece::NetworkNamespace);
-            assert_eq!(
-                refused.to_string(),
-                "cannot use network namespaces (the namespace of n1: no space left on device); \
+    let error = Namespaces::new(enclosed).build(spec(3, folder)).unwrap_err();
+    let refused = refusal_in(&error).unwrap();
+    assert_eq!(refused.piece, Piece::NetworkNamespace);
+    assert_eq!(
+        refused.to_string(),
+        "cannot use network namespaces (the namespace of n1: no space left on device); \
                  the limit is 0: run `sudo sysctl -w user.max_net_namespaces=10000`"
-            );
-        }
-        other => panic!("no namespace was allowed: {other:?}"),
-    }
+    );
 }
 
 pub(crate) fn loopback_runs_without_namespaces(folder: &Path) {
-    let mut local = Local::build(spec(3, Fabric::Loopback, folder)).unwrap();
+    let mut local = Loopback::new().build(spec(3, folder)).unwrap();
     let capabilities = local.capabilities();
     assert!(capabilities.process.is_ok() && capabilities.pause.is_ok());
     assert!(capabilities.links.unwrap_err().contains("tribunal doctor"));
@@ -168,22 +168,16 @@ pub(crate) fn loopback_runs_without_namespaces(folder: &Path) {
 }
 
 pub(crate) fn impossible_clusters_are_explained(folder: &Path) {
-    let says = |spec| Local::build(spec).map(drop).unwrap_err().to_string();
-    assert_eq!(
-        says(spec(0, Fabric::Loopback, folder)),
-        "0 nodes: a local cluster supports 1 to 64"
-    );
-    assert_eq!(
-        says(spec(65, Fabric::Loopback, folder)),
-        "65 nodes: a local cluster supports 1 to 64"
-    );
+    let says = |spec| Loopback::new().build(spec).map(drop).unwrap_err().to_string();
+    assert_eq!(says(spec(0, folder)), "0 nodes: a local cluster supports 1 to 64");
+    assert_eq!(says(spec(65, folder)), "65 nodes: a local cluster supports 1 to 64");
     let file = folder.join("a file");
     std::fs::write(&file, "").unwrap();
-    let said = says(spec(1, Fabric::Loopback, &file));
+    let said = says(spec(1, &file));
     assert!(said.contains("a file/nodes/n1: Not a directory"), "{said}");
-    let mut missing = spec(1, Fabric::Loopback, folder);
+    let mut missing = spec(1, folder);
     missing.program = "/nowhere/tribunal".into();
-    let said = reason(Local::build(missing).unwrap().start(FIRST));
+    let said = reason(Loopback::new().build(missing).unwrap().start(FIRST));
     assert!(said.starts_with("start n1 failed: /nowhere/tribunal: No such file"), "{said}");
 }
 

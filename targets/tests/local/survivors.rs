@@ -11,8 +11,9 @@ use std::os::unix::ffi::OsStrExt;
 use std::path::Path;
 use std::process::{Child, Command, ExitStatus, Stdio};
 use std::time::{Duration, Instant};
-use targets::local::enclosure::Enclosed;
-use targets::local::{Fabric, Local};
+use targets_linux::cluster::Deployment;
+use targets_linux::enclosure::Enclosed;
+use targets_linux::local::Loopback;
 use test_support::prerequisite::Prerequisite;
 
 /// Longer than any test looks; a survivor is gone after it.
@@ -27,7 +28,7 @@ pub(crate) fn linger(enclosed: Enclosed, folder: &Path) {
 
 /// The same without namespaces, where only the nodes' own tie to their parent holds.
 pub(crate) fn linger_by_loopback(folder: &Path) {
-    let mut local = Local::build(spec(3, Fabric::Loopback, folder)).unwrap();
+    let mut local = Loopback::new().build(spec(3, folder)).unwrap();
     start_all(&mut local);
     std::fs::write(folder.join("ready"), "").unwrap();
     std::thread::sleep(LINGER);

@@ -89,20 +89,3 @@ fn primitives(capabilities: &mut Capabilities) -> [&mut Result<(), String>; 7] {
     let Capabilities { process, pause, links, clock, disk, pace, members } = capabilities;
     [process, pause, links, clock, disk, pace, members]
 }
-
-#[cfg(test)]
-mod tests {
-    use super::{requirements, supporting};
-    use nemesis::catalogue::FAULTS;
-
-    #[test]
-    fn the_released_table_of_places_agrees_with_the_backends() {
-        for fault in FAULTS {
-            let registered = nemesis::registry::find(fault.name).unwrap();
-            let mut backends = supporting(registered, &[false]);
-            backends.retain(|name| ["sim", "local", "docker", "ssh"].contains(name));
-            assert_eq!(backends, fault.places(), "{}", fault.name);
-            assert_eq!(requirements(registered), fault.takes(), "{}", fault.name);
-        }
-    }
-}

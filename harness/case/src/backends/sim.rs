@@ -7,8 +7,8 @@ use harness_config::system_file::SystemUnderTest;
 use harness_config::terminal::screen::say;
 use nemesis::fault::Need;
 use nemesis::registry::{FaultType, Feature};
-use targets::external::SystemConfig;
 use targets_core::environment::Capabilities;
+use targets_external::SystemConfig;
 
 pub(super) struct Simulator;
 

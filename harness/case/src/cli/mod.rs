@@ -13,8 +13,6 @@ pub mod system_schema;
 pub mod verify;
 
 pub use crate::backends::on::On;
-pub use crate::compat::cli::{Cli, Command, RunArgs, SchemaOf};
-pub use crate::compat::services::ServiceArgs;
 pub use harness_config::terminal::Progress;
 pub use harness_config::values::{Fabric, StopOn, StoreArgs};
 
@@ -345,13 +343,13 @@ pub struct AgentArgs {
 
 #[cfg(test)]
 mod tests {
-    use super::{Cli, duration};
-    use clap::CommandFactory;
+    use super::duration;
+    use super::invocation::parser;
     use std::time::Duration;
 
     #[test]
     fn the_command_line_is_consistent() {
-        Cli::command().debug_assert();
+        parser().debug_assert();
     }
 
     #[test]

@@ -9,11 +9,11 @@ use harness_run::greeting::first_read;
 use std::net::SocketAddr;
 use std::path::Path;
 use std::sync::Arc;
-use targets::external::SystemFile;
-use targets::external::greeting::await_answers_to;
 use targets_clients::drivers::VERSION;
 use targets_core::remote_client::ClientOptions;
 use targets_core::system::ClientSeat;
+use targets_external::SystemFile;
+use targets_external::greeting::await_answers_to;
 
 #[derive(Debug, thiserror::Error)]
 enum WhyNotTested {
@@ -75,8 +75,8 @@ fn read_only_request(file: &SystemFile, read: Option<Op>) -> Result<Op, WhyNotTe
 mod tests {
     use super::{VERSION, read_only_request};
     use harness_config::system_file::SystemUnderTest;
-    use targets::external::greeting::look;
     use targets_core::interfaces::Interface;
+    use targets_external::greeting::look;
 
     #[test]
     fn a_read_that_may_create_something_is_not_sent() {

@@ -27,9 +27,9 @@ use std::process::ExitCode;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 use talk::Talk;
-use targets::external::SystemFile;
 use targets_core::environment::{Environment as _, NodeEvent, NodeNews};
 use targets_core::links::NodeId;
+use targets_external::SystemFile;
 use targets_linux::cluster::{ClientsNetwork, Deployment, RealCluster};
 
 /// When somebody who waits is told why. By then the log of a node says what it listens on.

@@ -15,11 +15,11 @@ use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
-use targets::external::user_workload::UserOperation;
-use targets::external::{SystemFile, is_missing_key};
 use targets_clients::answer::Heard;
 use targets_clients::diagnosis;
 use targets_clients::drivers::{ClientDriver, is_for_good};
+use targets_clients::maelstrom::is_missing_key;
+use targets_clients::user_workload::UserOperation;
 use targets_core::client::{AnyClient, Client};
 use targets_core::interfaces::topic::TopicRequest;
 use targets_core::links::NodeId;
@@ -27,6 +27,7 @@ use targets_core::remote_client::ClientOptions;
 use targets_core::seed::Stream;
 use targets_core::system::ClientSeat;
 use targets_core::tap::Tap;
+use targets_external::SystemFile;
 use targets_linux::cluster::Deployment;
 use targets_systems::catalogue::Interface;
 use workloads::user_operations::UserOperations;
@@ -323,7 +324,7 @@ impl<'a> Talk<'a> {
         self.runtime.block_on(async {
             tokio::select! {
                 biased;
-                () = targets::external::greeting::until(&is_interrupted) => {
+                () = targets_external::greeting::until(&is_interrupted) => {
                     Outcome::Info("interrupted".into())
                 }
                 outcome = self.client.invoke(node, op) => outcome,

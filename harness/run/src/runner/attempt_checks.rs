@@ -9,9 +9,9 @@ use checkers_core::service::listing::Guarantee;
 use harness_case::TestCase;
 use std::sync::mpsc::TryRecvError;
 use std::time::{Duration, Instant};
-use targets::external::{Effects, PARTIAL_LISTING, is_operational_error};
 use targets_core::inspection::{CommandResult, Evaluation, Query, StartQuery};
 use targets_core::secrets::mask;
+use targets_external::{Effects, PARTIAL_LISTING, is_operational_error};
 use tokio::time::sleep;
 
 pub(super) const POLL: Duration = Duration::from_millis(10);

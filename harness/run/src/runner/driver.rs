@@ -12,10 +12,6 @@
 //!                            '---- reports of the nemesis thread
 //! ```
 
-// The former name, for programs that were written with it.
-#[doc(no_inline)]
-pub use self::NemesisReport as Report;
-
 use super::recorder::Recorder;
 use super::retries::Retries;
 use super::scheduler::{NextStep, Scheduler};

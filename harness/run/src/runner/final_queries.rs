@@ -9,9 +9,9 @@ use checkers_core::service::listing::{Listing, numbers_in};
 use harness_case::TestCase;
 use std::collections::{BTreeSet, VecDeque};
 use std::time::Duration;
-use targets::external::Effects;
 use targets_core::inspection::{CommandResult, Evaluation, Query};
 use targets_core::secrets::{QuotationMask, mask};
+use targets_external::Effects;
 
 pub(super) const PAUSE: Duration = Duration::from_millis(500);
 /// A shrinking backlog, or values that working workers have passed over, are awaited for so many

@@ -5,9 +5,6 @@
 //! controller the file lacks at most what was gathered since, about [`FLUSH_AFTER_NS`], and can be
 //! checked.
 
-// The former name and place, for programs that were written with them.
-pub use harness_config::terminal::progress::CompletionCounts as Counts;
-
 use crate::masking::HistoryMask;
 use crate::verdict::watch::Watch;
 use checkers::final_state::EVERY_NODE_NOTE;

@@ -12,8 +12,8 @@ use checkers::audit::{CHECKER, RollCall};
 use checkers_core::history::{Datum, History, Op, Outcome};
 use harness_case::TestCase;
 use std::time::Duration;
-use targets::external::greeting::look;
-use targets::external::is_missing_key;
+use targets_clients::maelstrom::is_missing_key;
+use targets_external::greeting::look;
 use targets_systems::catalogue::Interface;
 
 const PAUSE_NS: u64 = 100_000_000;

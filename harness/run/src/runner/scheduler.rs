@@ -1,7 +1,7 @@
 //! The scheduler: which thread does what, under which process number, on which node. Pure.
 //!
 //! ```text
-//!   generator          +-----------+   Step::Invoke{thread, process, node, op}
+//!   generator          +-----------+   NextStep::Invoke{thread, process, node, op}
 //!   and node choice -->| Scheduler |-----------------------------------------> driver
 //!   or a script        +-----------+ <----------------------------------------
 //!                                       complete(thread, outcome)
@@ -16,10 +16,6 @@
 //!
 //! A thread runs one operation at a time. When nobody knows what became of an operation (`info`),
 //! its process never acts again: the thread goes on as process + number of threads, as in Jepsen.
-
-// The former name, for programs that were written with it.
-#[doc(no_inline)]
-pub use self::NextStep as Step;
 
 use super::member_routing::MemberRouting;
 use super::refusals::Refusals;

@@ -3,10 +3,10 @@
 use harness_case::TestCase;
 use nemesis::engine::CommandRunner;
 use std::sync::mpsc::Receiver;
-use targets::external::SystemFile;
 use targets_core::inspection::{CommandResult, Query, StartQuery};
 use targets_core::links::NodeId;
 use targets_core::sim::{FaultCommands, ServerOptions};
+use targets_external::SystemFile;
 
 pub(super) fn server_options(case: &TestCase) -> ServerOptions {
     let mut options = ServerOptions::default();

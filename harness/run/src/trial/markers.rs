@@ -11,10 +11,9 @@ use checkers_core::value_path::ValuePaths;
 use checkers_core::value_path::trace::Trace;
 use checkers_core::words::seconds;
 use harness_case::TestCase;
-use harness_store::RunDir;
-use harness_store::value_paths;
+use harness_store::{RunDir, value_paths};
 use reports::Warnings;
-use targets::external::SystemConfig;
+use targets_external::SystemConfig;
 
 const NOT_MARKED: &str = "this client or workload cannot mark its values, so --mark-values has \
     recorded only file operations and connections";

@@ -18,9 +18,9 @@ use sha2::{Digest, Sha256};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File};
 use std::io::Read;
-use targets::external::SystemConfig;
 use targets_core::links::NodeId;
 use targets_core::sim::{ProgramOutput, Simulation};
+use targets_external::SystemConfig;
 
 /// What a replay depends on beside `run.json`: a value or a hash for each name.
 const DEPENDENCIES_FILE: &str = "programs.json";

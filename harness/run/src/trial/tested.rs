@@ -10,8 +10,9 @@ use nemesis::registry::{class_of, display_name};
 use reports::tested::{Program, TestedNode, effective_faults};
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
-use targets::external::{SystemConfig, TopologyNode};
+use targets_clients::roles::TopologyNode;
 use targets_core::secrets::mask;
+use targets_external::SystemConfig;
 
 /// Records the nodes, and returns their images or programs as one text for `run.json`. A bundled
 /// system has no such text, because it is a part of Tribunal.

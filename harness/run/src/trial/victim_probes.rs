@@ -10,8 +10,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Instant;
-use targets::external::NodeProbe;
 use targets_core::links::NodeId;
+use targets_external::NodeProbe;
 use targets_linux::cluster::{Deployment, RealCluster};
 
 pub(super) struct VictimProbes {

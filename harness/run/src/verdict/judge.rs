@@ -1,9 +1,5 @@
 //! From a history to a verdict: which checkers are asked, and how long they may take.
 
-// Former names, for programs that were written with them.
-#[doc(no_inline)]
-pub use self::{HistoryVerdict as Sentence, RunClaims as Charge};
-
 pub use super::checks::CHECKERS;
 pub use super::claims::with_article;
 pub use super::claims::{CheckerInfo, RunClaims};

@@ -83,3 +83,47 @@ impl<T: Send> Pool<'_, T> {
         waiting
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::{AtomicBool, Capacity, Duration, Pool, Purpose, Relaxed};
+
+    /// The jobs that were recorded, and those that were returned. A result of true is a finding.
+    fn run(threads: usize, work: impl Fn(u64) -> Option<bool> + Sync) -> (Vec<u64>, Vec<u64>) {
+        let pool = Pool {
+            capacity: &Capacity::new(Some(threads)),
+            purpose: Purpose::Case,
+            jobs: 0..100,
+            is_ordered: true,
+            is_last: &|has_found| *has_found,
+            is_stopped: &|| false,
+        };
+        let mut recorded = Vec::new();
+        let returned = pool.run(|job, _| work(job), |job, _| recorded.push(job));
+        (recorded, returned.into_keys().collect())
+    }
+
+    #[test]
+    fn the_first_finding_is_the_one_with_the_lowest_number_on_any_number_of_threads() {
+        for threads in [1, 2, 5] {
+            let results = run(threads, |job| {
+                std::thread::sleep(Duration::from_micros(if job == 40 { 4000 } else { 100 }));
+                Some([40, 41, 55].contains(&job))
+            });
+            assert_eq!(results, (Vec::from_iter(0..=40), Vec::new()), "{threads} threads");
+        }
+    }
+
+    #[test]
+    fn what_is_found_behind_a_stopped_job_is_not_lost() {
+        let is_second_done = AtomicBool::new(false);
+        let results = run(2, |job| {
+            while job == 0 && !is_second_done.load(Relaxed) {
+                std::thread::yield_now();
+            }
+            is_second_done.store(true, Relaxed);
+            (job > 0).then_some(true)
+        });
+        assert_eq!(results, (Vec::new(), vec![1]));
+    }
+}

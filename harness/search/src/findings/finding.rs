@@ -470,3 +470,20 @@ pub fn remove_run(directory: &Path, run: &str) {
     // What stays is removed when the hunt is resumed.
     let _ = store_of(run).map(|store| fs::remove_dir_all(directory.join(store)));
 }
+
+#[cfg(test)]
+mod tests {
+    use super::{CaseOutcome, Finding};
+    use harness_run::panics::Panicked;
+
+    #[test]
+    fn a_panic_is_a_finding_of_its_own_kind() {
+        let own = "targets/systems/src/bundled/raft/log.rs:9";
+        for (place, is_of_harness) in [(own, false), ("harness/src/x.rs:1", true)] {
+            let panicked = Panicked { message: "index 7".to_owned(), place: place.to_owned() };
+            let finding = Finding::of_outcome(&CaseOutcome::Panicked(panicked), "raft").unwrap();
+            assert_eq!((&*finding.checker, finding.harness_panicked), ("panic", is_of_harness));
+            assert!(finding.sentence.contains(place), "{}", finding.sentence);
+        }
+    }
+}

@@ -7,10 +7,6 @@
 //!
 //! Pure: from what hunts came to, to a table for the terminal, a Markdown page and JSON.
 
-// The former name, for programs that were written with it.
-#[doc(no_inline)]
-pub use self::MatrixRow as Row;
-
 use super::summary::span;
 use harness_config::exit::Ending;
 use harness_config::terminal::screen::listing;

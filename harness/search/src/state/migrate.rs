@@ -37,7 +37,7 @@ enum Line {
 }
 
 /// What a hunt with these pinned flags hunts.
-pub fn subject(
+fn subject(
     target: &str,
     bug: Option<&str>,
     pinned: &[String],
@@ -53,11 +53,6 @@ pub fn subject(
 /// Whether this is such a journal, of a hunt that was killed before its first line was whole.
 pub(crate) fn is_blank(file: &Path) -> bool {
     file.ends_with(FILE) && std::fs::read(file).is_ok_and(|bytes| !bytes.contains(&b'\n'))
-}
-
-/// Whether this is such a journal, and its last line is incomplete.
-pub fn is_torn(file: &Path) -> bool {
-    file.ends_with(FILE) && std::fs::read(file).is_ok_and(|bytes| !bytes.ends_with(b"\n"))
 }
 
 /// The same journal as the contents of `findings.json`. A torn last line is dropped.
@@ -94,4 +89,26 @@ pub fn from_lines(bytes: &[u8]) -> Result<Value, Error> {
     }
     (journal["last_number"], journal["findings"]) = (json!(findings.len()), json!(findings));
     Ok(journal)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::from_lines;
+
+    const LINES: &str = r#"{"line":"began","format":1,"target":"raft","seed":7,"shard":"1/1","pinned":[]}
+{"line":"progress","wall_ms":1,"reach":{"position":1}}
+{"line":"found","finding":{"index":1,"checker":"linearizable"}}
+{"line":"progress","wall_ms":2,"reach":{"position":2}}
+"#;
+
+    #[test]
+    fn no_cut_of_a_journal_is_ahead_of_its_findings() {
+        let progress = |length: usize| {
+            let journal = from_lines(&LINES.as_bytes()[..length]).unwrap();
+            (journal["position"].as_u64().unwrap(), journal["findings"].as_array().unwrap().len())
+        };
+        let mut states = Vec::from_iter((0..=LINES.len()).map(progress));
+        states.dedup();
+        assert_eq!(states, [(0, 0), (1, 0), (1, 1), (2, 1)]);
+    }
 }

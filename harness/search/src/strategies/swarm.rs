@@ -104,13 +104,13 @@ pub fn draw_case(
 }
 
 /// Whether the workload of a hunt has this option. An unknown workload is refused later.
-pub fn has_option(target: &Target, pinned: &PartialSpec, option: &str) -> bool {
+fn has_option(target: &Target, pinned: &PartialSpec, option: &str) -> bool {
     let asked = pinned.workload.as_deref().and_then(workload);
     asked.or_else(|| that_fit(target).first().copied()).is_some_and(|asked| asked.has(option))
 }
 
 /// Every flag that decides a case.
-pub fn draw(
+pub(crate) fn draw(
     target: &Target,
     bug: Option<&PlantedBug>,
     pinned: &PartialSpec,
@@ -394,3 +394,7 @@ fn offered(target: &Target, nodes: u8, lease: bool) -> Vec<&'static Entry> {
     };
     FAULTS.iter().filter(fits).collect()
 }
+
+#[cfg(test)]
+#[path = "swarm_tests.rs"]
+mod tests;

@@ -14,8 +14,8 @@ use crate::real_servers::{
 use crate::support::{tribunal, words};
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
-use targets::interfaces::Interface;
 use targets_clients::drivers::{self, ClientConfig};
+use targets_core::interfaces::Interface;
 use test_support::prerequisite::{Prerequisite, require_command};
 
 /// A server for a client, with data under the names and the low keys that a run might use.

@@ -3,7 +3,6 @@
 
 use super::tribunal;
 use std::fs::OpenOptions;
-use targets::local::Fabric;
 use test_support::prerequisite::{Prerequisite, require, require_command, why_command_fails};
 
 pub(crate) fn require_namespaces() -> bool {
@@ -23,7 +22,7 @@ pub(crate) fn require_fuse() -> bool {
 }
 
 pub(crate) fn require_clocks() -> bool {
-    require(Prerequisite::Clocks, Fabric::Loopback.lacks_clocks())
+    require(Prerequisite::Clocks, targets_linux::clock::missing())
 }
 
 pub(crate) fn require_root() -> bool {

@@ -1,6 +1,7 @@
 //! What tests of the command line share.
 
 pub(crate) mod browser;
+pub(crate) mod cases;
 pub(crate) mod conformance;
 pub(crate) mod fault_table;
 #[cfg(target_arch = "x86_64")]

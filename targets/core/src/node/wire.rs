@@ -20,6 +20,7 @@ use crate::links::NodeId;
 use bytes::{Buf, Bytes, BytesMut};
 use serde::ser::{SerializeTuple, Serializer};
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
+use std::convert::Infallible;
 use tokio_util::codec::Decoder;
 
 /// The bytes before a payload.
@@ -130,8 +131,17 @@ impl Decoder for FrameDecoder {
     }
 }
 
+/// Why a value cannot be sent or stored.
+#[derive(Debug, thiserror::Error)]
+pub enum EncodeError {
+    #[error(transparent)]
+    Value(#[from] postcard::SerializerError<Infallible, Infallible>),
+    #[error("it is larger than 4 GiB")]
+    TooLarge,
+}
+
 /// Appends a value as a frame. After an error the output is as it was.
-pub fn append_frame<T: Serialize>(value: &T, output: &mut Vec<u8>) -> Result<(), postcard::Error> {
+pub fn append_frame<T: Serialize>(value: &T, output: &mut Vec<u8>) -> Result<(), EncodeError> {
     let start = output.len();
     output.extend_from_slice(&[0; HEADER_BYTES]);
     if let Err(error) = encode(value, output) {
@@ -141,7 +151,7 @@ pub fn append_frame<T: Serialize>(value: &T, output: &mut Vec<u8>) -> Result<(),
     let payload = &output[start + HEADER_BYTES..];
     let Ok(length) = u32::try_from(payload.len()) else {
         output.truncate(start);
-        return Err(postcard::Error::SerializeBufferFull);
+        return Err(EncodeError::TooLarge);
     };
     let checksum = crc32fast::hash(payload);
     for (at, word) in [length, !length, checksum].into_iter().enumerate() {
@@ -151,7 +161,7 @@ pub fn append_frame<T: Serialize>(value: &T, output: &mut Vec<u8>) -> Result<(),
 }
 
 /// A value as a frame of its own.
-pub fn frame<T: Serialize>(value: &T) -> Result<Vec<u8>, postcard::Error> {
+pub fn frame<T: Serialize>(value: &T) -> Result<Vec<u8>, EncodeError> {
     let mut output = Vec::with_capacity(64);
     append_frame(value, &mut output)?;
     Ok(output)
@@ -160,7 +170,7 @@ pub fn frame<T: Serialize>(value: &T) -> Result<Vec<u8>, postcard::Error> {
 /// A value's postcard form, for whoever frames it later. Empty if it has none, which only a value
 /// of unknown length can do; nobody reads that as a value.
 pub fn encoded<T: Serialize>(value: &T) -> Vec<u8> {
-    postcard::to_stdvec(value).unwrap_or_default()
+    postcard::to_vec(value).unwrap_or_default()
 }
 
 /// Bytes that are a value's postcard form already: they are written as they are.
@@ -179,10 +189,7 @@ impl Serialize for Encoded<'_> {
 
 /// Reads a whole payload; nothing if it is not exactly one such value.
 pub fn decode<T: DeserializeOwned>(payload: &[u8]) -> Option<T> {
-    match postcard::take_from_bytes(payload) {
-        Ok((value, [])) => Some(value),
-        _ => None,
-    }
+    postcard::from_bytes_exact(payload).ok()
 }
 
 /// A request's number, and the request itself, which is left as it is.
@@ -192,8 +199,8 @@ pub(super) fn numbered(payload: &Bytes) -> Option<(RequestNumber, Bytes)> {
 }
 
 /// Appends a value's postcard form.
-pub(super) fn encode<T: Serialize>(value: &T, output: &mut Vec<u8>) -> Result<(), postcard::Error> {
-    postcard::to_io(value, output).map(|_| ())
+pub(super) fn encode<T: Serialize>(value: &T, output: &mut Vec<u8>) -> Result<(), EncodeError> {
+    Ok(postcard::to_extend(value, output)?)
 }
 
 #[cfg(test)]

@@ -46,5 +46,5 @@ impl<P: Service> Speech<P> {
 
 /// The size of a message between real nodes, in bytes.
 pub(super) fn encoded_size<M: serde::Serialize>(message: &M) -> usize {
-    postcard::serialize_with_flavor(message, postcard::ser_flavors::Size::default()).unwrap_or(0)
+    postcard::serialized_size(message).unwrap_or(0)
 }

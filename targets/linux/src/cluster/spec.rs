@@ -20,7 +20,6 @@ const _: () = assert!(checkers_core::CLUSTER_NODES_MAX <= NODES_MAX);
 pub type NodeFile = Box<dyn Fn(NodeId, &[SocketAddr]) -> Vec<u8> + Send>;
 
 /// What a cluster is built from, in every environment.
-#[non_exhaustive]
 pub struct ClusterSpec {
     /// The number of nodes, 1 to [`NODES_MAX`].
     pub nodes: u8,

@@ -89,7 +89,7 @@ fn state(piece: Piece, facts: &Facts) -> State {
     match try_in_child(|| attempt(piece, facts)) {
         Ok(()) => State::Works,
         Err((refused, errno)) if refused == piece => {
-            State::Refused(Refused::from_errno(piece, "", errno, facts))
+            State::Refused(Refused::explain(piece, "", errno, facts))
         }
         // The attempt went beyond the piece: AppArmor grants the user namespace and refuses its
         // map.

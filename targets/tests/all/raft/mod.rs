@@ -8,8 +8,8 @@ mod trial;
 
 use crate::support::World;
 use std::collections::BTreeSet;
-use targets::raft::{Bug, RaftConfig, Reads};
 use targets_core::links::NodeId;
+use targets_systems::bundled::raft::{Bug, RaftConfig, Reads};
 use targets_systems::catalogue::{Breaks, target};
 use trial::{Fault, Findings, Trial};
 

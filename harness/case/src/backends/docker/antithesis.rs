@@ -19,10 +19,10 @@ use serde::Deserialize;
 use serde_json::json;
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
-use targets::external::SystemConfig;
 use targets_docker::commands::{self, FOLDER};
 use targets_docker::engine::Engine;
 use targets_docker::{Prepared, compose};
+use targets_external::SystemConfig;
 
 /// How many commands run at once, unless the command line says something else. Each is a program,
 /// and most ask the system as fast as they can.

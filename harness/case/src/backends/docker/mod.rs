@@ -44,13 +44,13 @@ use std::process::ExitCode;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
-use targets::external::SystemFile;
 use targets_core::environment::Capabilities;
 use targets_core::{secrets, threads};
 use targets_docker::compose::{self, ComposeError};
 use targets_docker::engine::{Engine, EngineError};
 use targets_docker::outer::{Controller, Ended, Errand};
 use targets_docker::{Own, Prepared, RUN_LABEL, doctor, end_own_run, end_run};
+use targets_external::SystemFile;
 use targets_linux::cluster::Deployment;
 
 /// How long a run that nobody waits for may take to end by itself.

@@ -11,10 +11,10 @@ use std::fs::{self, DirBuilder, Permissions};
 use std::io;
 use std::os::unix::fs::{DirBuilderExt, PermissionsExt};
 use std::path::{Path, PathBuf};
-use targets::external::assertions::{MOUNT_POINT, variables};
 use targets_docker::copies::{below, original_on_host};
 use targets_docker::project::Volume;
 use targets_docker::{HostPaths, compose, gate};
+use targets_external::assertions::{MOUNT_POINT, variables};
 
 /// What the overlay needs to know about a container that Compose has created without it.
 #[derive(Debug, Serialize, Deserialize)]

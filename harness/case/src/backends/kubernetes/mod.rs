@@ -21,10 +21,9 @@ use nemesis::ledger::Mode;
 use nemesis::registry::{FaultType, Feature};
 use std::path::Path;
 use std::sync::Arc;
-use targets::external::SystemConfig;
-use targets::external::SystemFile;
 use targets_core::environment::Capabilities;
 use targets_core::seed::Seed;
+use targets_external::{SystemConfig, SystemFile};
 use targets_kubernetes::{
     Access, BundledPods, Deletion, KubernetesError, Right, Workload, WorkloadSpec,
 };

@@ -4,8 +4,9 @@ use super::cluster_file::ClusterFile;
 use super::set_up_failure;
 use harness_config::exit::Failure;
 use harness_config::system_file::SystemUnderTest;
-use targets::external::{SystemConfig, Topology};
+use targets_clients::roles::Topology;
 use targets_core::links::NodeId;
+use targets_external::SystemConfig;
 use targets_kubernetes::{PodSelector, SelectedPod, SelectionOptions};
 use targets_linux::cluster::NODE_PORT;
 

@@ -7,12 +7,12 @@ use std::io::Read;
 use std::net::{SocketAddr, ToSocketAddrs};
 use std::path::Path;
 use std::time::Duration;
-use targets::external::SystemFile;
 use targets_clients::drivers::Connection;
 use targets_core::address_book::AddressBook;
 use targets_core::client::Client;
 use targets_core::interfaces::Interface;
 use targets_core::links::NodeId;
+use targets_external::SystemFile;
 
 const DOCUMENT_BYTES_MAX: u64 = 16 << 20;
 const REDIS_TIMEOUT: Duration = Duration::from_secs(10);

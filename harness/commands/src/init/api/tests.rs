@@ -2,8 +2,8 @@
 
 use super::{Api, ApiError, openapi, redis};
 use serde_json::{Value, json};
-use targets::external::SystemFile;
 use targets_core::seed::{Seed, Stream};
+use targets_external::SystemFile;
 
 /// The tables and the notes, which have to make a valid system file.
 fn written(api: Api, client: &str) -> Result<(String, String), ApiError> {

@@ -12,8 +12,8 @@ use checkers_core::history::{Datum, History, Op, Outcome};
 use harness_case::TestCase;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
-use targets::external::is_missing_key;
 use targets_clients::drivers::SqlForms;
+use targets_clients::maelstrom::is_missing_key;
 use targets_core::links::NodeId;
 use workloads::repetition::Repeater;
 

@@ -20,7 +20,7 @@ use harness_case::TestCase;
 use nemesis::scenario::Scenario;
 use observer::{Observer, Stop};
 use std::time::Duration;
-use targets::external::user_workload::UserOperation;
+use targets_clients::user_workload::UserOperation;
 use targets_core::links::NodeId;
 use targets_core::seed::Stream;
 use workloads::call_list::Entry;

@@ -11,7 +11,7 @@ use checkers_core::words::{quoted, seconds};
 use harness_case::TestCase;
 use std::collections::BTreeMap;
 use std::time::Duration;
-use targets::external::user_workload::UserOperation;
+use targets_clients::user_workload::UserOperation;
 use targets_core::links::NodeId;
 use targets_core::secrets;
 use workloads::user_operations::UserOperations;

@@ -102,7 +102,7 @@ pub enum WalError {
     },
     /// A record is of a shape that cannot be written.
     #[error("a record cannot be encoded: {0}")]
-    Encode(#[from] postcard::Error),
+    Encode(#[from] super::wire::EncodeError),
 }
 
 /// Records on their way to disk, together.

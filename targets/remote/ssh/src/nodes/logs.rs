@@ -44,7 +44,7 @@ impl Output {
     }
 
     fn text(&mut self) -> String {
-        let marker = self.has_gap.then(|| Gap::TooLarge.marker()).unwrap_or_default();
+        let marker = if self.has_gap { Gap::TooLarge.marker() } else { String::new() };
         marker + &String::from_utf8_lossy(self.bytes.make_contiguous())
     }
 }

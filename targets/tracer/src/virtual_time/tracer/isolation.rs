@@ -47,7 +47,7 @@ pub(super) fn enter_namespaces() -> Result<(), MachineError> {
     kinds.set(CloneFlags::CLONE_NEWUSER, !user.is_root());
     let facts = Facts::read();
     let explain = |piece, errno| {
-        MachineError::Namespaces(Refused::from_errno(piece, "", errno, &facts).to_string())
+        MachineError::Namespaces(Refused::explain(piece, "", errno, &facts).to_string())
     };
     let first = if user.is_root() { Piece::ProcessNamespace } else { Piece::UserNamespace };
     unshare(kinds).map_err(|errno| explain(first, errno))?;

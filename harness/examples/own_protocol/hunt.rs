@@ -7,15 +7,12 @@
 //! ```
 
 use super::register::{Bug, Config, Register};
-use checkers::budget::Budget;
-use checkers::history::{Datum, Event, EventType, History, Op, Outcome, Process};
-use checkers::linearizable::{self, Object, Semantics};
-use checkers::verdict::Verdict;
 use std::time::Duration;
-use targets::environment::{Environment, EnvironmentError};
-use targets::links::{Endpoint, Link, LinkMatrix, NodeId};
-use targets::seed::{Seed, Stream};
-use targets::sim::{Advanced, Calm, World, WorldSpec};
+use tribunal::check::{Budget, Event, EventType, History, Object, Process, Semantics, check};
+use tribunal::sim::{
+    Advanced, Calm, Environment, EnvironmentError, LinkMatrix, Seed, World, WorldSpec,
+};
+use tribunal::{Datum, Endpoint, Link, NodeId, Op, Outcome, Stream, Verdict};
 
 const NODES: u8 = 3;
 const CLIENTS: u32 = 4;
@@ -54,8 +51,7 @@ pub(crate) fn play(seed: Seed, bug: Option<Bug>) -> Result<History, EnvironmentE
 /// Whether the history breaks what the protocol promises.
 pub(crate) fn judge(history: &History) -> Verdict {
     let claim = "the register claims to be linearizable";
-    linearizable::check(claim, history, Object::CasRegister, &Semantics::STRICT, &Budget::default())
-        .verdict
+    check(claim, history, Object::CasRegister, &Semantics::STRICT, &Budget::default()).verdict
 }
 
 /// What goes wrong.

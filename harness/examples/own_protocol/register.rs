@@ -13,12 +13,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use checkers::history::{Op, Outcome};
 use serde::{Deserialize, Serialize};
-use targets::kv::{self, KvRequest, KvResponse};
-use targets::links::NodeId;
-use targets::protocol::{Context, Effect, Input, Protocol, RequestId};
-use targets::service::{Answer, Service};
+use tribunal::protocol::kv::{self, KvRequest, KvResponse};
+use tribunal::protocol::{Answer, Context, Effect, Input, Protocol, RequestId, Service};
+use tribunal::{NodeId, Op, Outcome};
 
 /// A request that has come no further after so long is given up.
 const PATIENCE_NS: u64 = 2_000_000_000;

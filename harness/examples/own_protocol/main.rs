@@ -1,17 +1,16 @@
-//! A protocol of one's own on trial: `cargo run --release -p targets --example own_protocol`.
+//! A protocol of one's own on trial: `cargo run --release -p tribunal --example own_protocol`.
 //!
-//! `register.rs` is the protocol: a pure state machine ([`targets::protocol::Protocol`]) that says
-//! how clients use it ([`targets::service::Service`]). `hunt.rs` puts it into the simulated world.
+//! `register.rs` is the protocol: a pure state machine ([`tribunal::protocol::Protocol`]) that says
+//! how clients use it ([`tribunal::protocol::Service`]). `hunt.rs` puts it into the simulated world.
 //! This plays one seed after another, first correct and then with each of its bugs, and prints the
 //! first history that proves the claim broken.
 
 mod hunt;
 mod register;
 
-use checkers::verdict::Verdict;
 use register::Bug;
-use targets::environment::EnvironmentError;
-use targets::seed::Seed;
+use tribunal::Verdict;
+use tribunal::sim::{EnvironmentError, Seed};
 
 const SEEDS: u64 = 200;
 

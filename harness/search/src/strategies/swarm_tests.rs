@@ -1,10 +1,9 @@
 //! Tests of the swarm: every case can be run, what is pinned stays pinned, everything comes up.
 
-use crate::case::from_words;
-use crate::hunt::swarm::{Pinned, case_seed, words};
+use super::{case_seed, draw_case};
 use harness_case::TestCase;
+use harness_config::PartialSpec;
 use harness_config::system_file::SystemUnderTest;
-use harness_search::strategies::swarm::draw_case;
 use nemesis::catalogue::FAULTS;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -15,12 +14,9 @@ fn raft() -> &'static Target {
     target("raft").expect("it is bundled")
 }
 
-fn request(pinned: &Pinned, seed: u64) -> TestCase {
-    let words = words(raft(), None, pinned, seed);
-    let drawn = draw_case(SystemUnderTest::bundled(raft()), &pinned.to_settings(), seed);
-    let drawn = drawn.unwrap_or_else(|error| panic!("{}: {error}", words.join(" ")));
-    assert_eq!(from_words(&words).unwrap().words(), drawn.words(), "the journal stores this run");
-    drawn
+fn request(pinned: &PartialSpec, seed: u64) -> TestCase {
+    let drawn = draw_case(SystemUnderTest::bundled(raft()), pinned, seed);
+    drawn.unwrap_or_else(|error| panic!("seed {seed}: {error}"))
 }
 
 #[test]
@@ -30,7 +26,7 @@ fn every_case_can_be_run_and_every_fault_comes_up() {
     let (mut calm, mut time_ms) = (0, 0);
     for index in 0..3000 {
         let seed = case_seed(7, index);
-        let request = request(&Pinned::default(), seed);
+        let request = request(&PartialSpec::default(), seed);
         assert_eq!(request.seed.0, seed);
         let lease = request.options.contains(&("reads", "lease".to_owned()));
         assert!(!lease || request.faults.iter().all(|fault| fault.bounded_clocks()));
@@ -50,18 +46,18 @@ fn every_case_can_be_run_and_every_fault_comes_up() {
 
 #[test]
 fn what_is_pinned_stays_and_changes_nothing_else() {
-    let pinned = Pinned {
+    let pinned = PartialSpec {
         nodes: Some(4),
         clients: Some(3),
-        rate: Some(77),
+        rate: Some(Some(77)),
         faults: Some(vec!["kill".to_owned()]),
-        options: vec!["reads=lease".to_owned(), "snapshot-every=9".to_owned()],
-        run_time: Some(Duration::from_secs(12)),
-        workload: None,
+        options: Some(vec!["reads=lease".to_owned(), "snapshot-every=9".to_owned()]),
+        time: Some(Duration::from_secs(12)),
+        ..PartialSpec::default()
     };
     for index in 0..200 {
         let seed = case_seed(1, index);
-        let (free, held) = (request(&Pinned::default(), seed), request(&pinned, seed));
+        let (free, held) = (request(&PartialSpec::default(), seed), request(&pinned, seed));
         assert_eq!((held.spec.nodes, held.spec.clients, held.spec.rate), (4, 3, Some(77)));
         assert!(held.faults.iter().all(|fault| fault.name.starts_with("kill")));
         assert_eq!(held.config["log"]["snapshot_every_entries"], 9);
@@ -78,7 +74,7 @@ fn what_is_pinned_stays_and_changes_nothing_else() {
 #[test]
 fn faults_that_need_many_nodes_are_pinned_only_to_clusters_that_have_them() {
     let faults = Some(vec!["partition-ring".to_owned()]);
-    let pinned = Pinned { faults, ..Pinned::default() };
+    let pinned = PartialSpec { faults, ..PartialSpec::default() };
     for index in 0..500 {
         assert!(request(&pinned, case_seed(2, index)).spec.nodes >= 3);
     }
@@ -86,7 +82,7 @@ fn faults_that_need_many_nodes_are_pinned_only_to_clusters_that_have_them() {
 
 #[test]
 fn a_case_depends_on_its_seed_alone() {
-    let of = |index| words(raft(), None, &Pinned::default(), case_seed(5, index));
+    let of = |index| request(&PartialSpec::default(), case_seed(5, index)).words();
     assert_eq!(of(3), of(3));
     assert_ne!(of(3), of(4));
     let seeds: BTreeSet<u64> = (0..20_000).map(|index| case_seed(5, index)).collect();
@@ -108,7 +104,7 @@ fn every_order_of_magnitude_is_as_likely() {
 fn default_is_the_usual_draw_and_an_exclusion_only_removes_from_it() {
     let names = |faults: Option<&str>, seed| {
         let faults = faults.map(|text| text.split(',').map(String::from).collect());
-        let case = request(&Pinned { faults, ..Pinned::default() }, seed);
+        let case = request(&PartialSpec { faults, ..PartialSpec::default() }, seed);
         Vec::from_iter(case.faults.iter().map(|fault| fault.name))
     };
     let mut removed = 0;

@@ -1,8 +1,8 @@
 //! A protocol of one's own, hunted in the simulated world. The protocol and the hunt are the
 //! example `own_protocol`, to be read from the top:
 //!
-//! 1. `targets/examples/own_protocol/register.rs`: implement `Protocol` and `Service`;
-//! 2. `targets/examples/own_protocol/hunt.rs`: put it into a `World`, let clients and a nemesis at
+//! 1. `harness/examples/own_protocol/register.rs`: implement `Protocol` and `Service`;
+//! 2. `harness/examples/own_protocol/hunt.rs`: put it into a `World`, let clients and a nemesis at
 //!    it, record what the clients saw;
 //! 3. here: play seeds until a checker says `invalid`, and keep the seed.
 
@@ -11,10 +11,10 @@ mod hunt;
 #[path = "../../examples/own_protocol/register.rs"]
 mod register;
 
-use checkers::history::{EventType, History};
-use checkers::verdict::Verdict;
 use register::Bug;
-use targets::seed::Seed;
+use tribunal::Verdict;
+use tribunal::check::{EventType, History};
+use tribunal::sim::Seed;
 
 const SEEDS: u64 = 40;
 

@@ -1,15 +1,16 @@
 //! What the client says of every way in which a call can go, against a server that follows a
 //! script.
 
-use super::{KvClient, KvClientOptions};
+use super::{ClientOptions, Language, RemoteClient};
 use crate::client::Client;
-use crate::interfaces::kv::{KvRequest, KvResponse};
+use crate::interfaces::kv::{self, KvRequest, KvResponse};
 use crate::links::NodeId;
 use crate::node::call::{CallError, Connection};
 use crate::node::wire::{self, Caller, FrameDecoder, Hello, RequestNumber};
 use checkers_core::history::{Datum, Op, Outcome};
 use futures_util::StreamExt;
 use std::net::SocketAddr;
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::io::AsyncWriteExt;
 use tokio::net::{TcpListener, TcpSocket, TcpStream};
@@ -131,9 +132,26 @@ fn info(why: &'static str) -> Outcome {
     Outcome::Info(why.into())
 }
 
-fn client(addresses: Vec<SocketAddr>, op_timeout: Duration) -> KvClient<KvRequest> {
-    let options = KvClientOptions { op_timeout, connect_timeout: PATIENCE, redirects_max: 2 };
-    KvClient::new(addresses.into(), options, |request| request)
+#[derive(Debug)]
+struct KvLanguage;
+
+impl Language for KvLanguage {
+    fn request(&self, op: &Op) -> Option<Vec<u8>> {
+        kv::request(op).map(|request| wire::encoded(&request))
+    }
+
+    fn answer(&self, op: &Op, response: &[u8]) -> Option<crate::interfaces::Answer> {
+        kv::answer(op, wire::decode(response)?)
+    }
+
+    fn lost(&self, op: &Op, why: &'static str) -> Outcome {
+        kv::open(kv::request(op).unwrap(), why)
+    }
+}
+
+fn client(addresses: Vec<SocketAddr>, op_timeout: Duration) -> RemoteClient {
+    let options = ClientOptions { op_timeout, connect_timeout: PATIENCE, redirects_max: 2 };
+    RemoteClient::new(Arc::<[_]>::from(addresses), options, Arc::new(KvLanguage))
 }
 
 async fn listener() -> (TcpListener, SocketAddr) {
@@ -265,7 +283,7 @@ fn a_connection_that_the_node_closed_between_operations_is_replaced_and_nothing_
         let mut client = client(vec![address], PATIENCE);
         assert_eq!(client.invoke(NodeId(0), &op("write")).await, ok(Datum::Int(5)));
         // Until the end of the connection has arrived, a write may still go into it.
-        while client.client.connections[0].as_ref().is_some_and(Connection::is_alive) {
+        while client.connections[0].as_ref().is_some_and(Connection::is_alive) {
             tokio::task::yield_now().await;
         }
         assert_eq!(client.invoke(NodeId(0), &op("write")).await, ok(Datum::Int(5)));
@@ -326,7 +344,7 @@ fn a_busy_client_goes_straight_to_where_it_was_sent_until_something_goes_wrong_t
         let leader = tokio::spawn(serve(leader, vec![Answer(KvResponse::Done), Close]));
         let mut client = client(vec![first, second], PATIENCE);
         let fresh = Instant::now() + PATIENCE;
-        client.client.sent_on = Some((NodeId(0), NodeId(1), fresh));
+        client.sent_on = Some((NodeId(0), NodeId(1), fresh));
         for outcome in [ok(Datum::Int(5)), info("connection broken"), ok(Datum::Int(5))] {
             assert_eq!(client.invoke(NodeId(0), &op("write")).await, outcome);
         }
@@ -365,7 +383,7 @@ fn an_operation_that_is_none_of_the_interface_fails_before_anything_is_sent() {
             Op { f: "cas", key: Some(1), value: Datum::Int(1) },
         ] {
             let outcome = client.invoke(NodeId(0), &wrong).await;
-            assert_eq!(outcome, fail("kv has no such operation"));
+            assert_eq!(outcome, fail("the target has no such operation"));
         }
     });
 }

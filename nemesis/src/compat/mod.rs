@@ -1,4 +1,0 @@
-//! Interfaces of earlier releases. No other code uses them.
-
-mod engine;
-pub mod places;
