@@ -140,17 +140,6 @@ fn under_max_down_a_slow_restart_does_not_keep_out_the_pause() {
     assert_eq!(run.steps(Step::Installed), [(2000, "pause-one"), (3010, "kill-one")]);
 }
 
-#[test]
-fn repetitions_wait_for_the_end_of_an_outage() {
-    let plan = vec![fault("pause-one", 100..600), fault("pause-one", 1000..1500)];
-    let mut run = Run::new("mixed", plan, None);
-    run.engine.set_outage(true);
-    run.until(5000);
-    run.engine.set_outage(false);
-    run.until(MAIN_PHASE_MS);
-    assert_eq!(run.steps(Step::Installed), [(100, "pause-one"), (5010, "pause-one")]);
-}
-
 /// When the faults begin if one operation succeeds in each poll outside of this outage.
 fn paced_starts_ms(plan: Vec<PlannedFault>, outage_ms: Range<u64>, opening_ms: u64) -> Vec<u64> {
     let mut adaptation = Adaptation::default();

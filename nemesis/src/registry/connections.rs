@@ -75,14 +75,6 @@ pub fn service_faults(has_mock: bool) -> impl Iterator<Item = &'static FaultType
     [&LOST_REPLIES, &LATE_REPLIES].into_iter().chain(has_mock.then_some(&ERROR_RESPONSES))
 }
 
-impl FaultType {
-    /// Whether it answers calls with errors, which needs unencrypted HTTP.
-    #[doc(hidden)]
-    pub fn responds_with_errors(&self) -> bool {
-        *self == ERROR_RESPONSES
-    }
-}
-
 /// Hits each kind of request to these nodes in turn.
 fn sweep(request: Request<'_>, effect: ConnectionEffect) -> Box<Connections> {
     let seed = request.stream.draw();

@@ -222,11 +222,6 @@ impl Scenario {
         self.unsupported_step(capabilities).map(|(_, why)| why)
     }
 
-    /// Whether it stops nodes gracefully.
-    pub fn stops_gracefully(&self) -> bool {
-        self.actions().any(|it| it.uses(Feature::GracefulStop) || it.uses(Feature::Upgrade))
-    }
-
     /// Whether it deletes pods.
     pub fn deletes(&self) -> bool {
         self.actions().any(|action| action.uses(Feature::Deletion))

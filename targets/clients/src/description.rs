@@ -251,9 +251,6 @@ impl Default for Meanings {
 pub const NODE_PLACES: &[&str] =
     &["id", "name", "ip", "port", "data", "peers:PATTERN", "nodes:PATTERN", "env:NAME"];
 
-/// What the places of a request stand for.
-pub const REQUEST_PLACES: &[&str] = &["key", "value", "from", "to", "encode:TEXT", "env:NAME"];
-
 impl Start {
     #[doc(hidden)]
     pub fn check_name(&self) -> Result<(), String> {

@@ -42,6 +42,6 @@ pub mod switch;
 pub mod sys;
 mod unix_sockets;
 
-pub use clock::{may_have_missed_syncs, report_syncs};
+pub use clock::may_have_missed_syncs;
 pub use process_events::receives_process_events;
 pub use process_sockets::connected_socket_files;

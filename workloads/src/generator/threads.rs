@@ -29,11 +29,6 @@ impl Threads {
         &self.free
     }
 
-    /// Whether no thread works.
-    pub fn all_free(&self) -> bool {
-        self.free.len() == self.all.len()
-    }
-
     /// A thread begins to work.
     ///
     /// # Panics

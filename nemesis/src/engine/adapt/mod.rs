@@ -105,7 +105,7 @@ pub(super) struct Schedule {
     /// Links on which a fault met no traffic.
     idle_links: BTreeSet<(Endpoint, Endpoint)>,
     has_seen_leader: bool,
-    is_in_outage: bool,
+
     rest: Rest,
     /// By how much the remaining plan has moved, because its next fault had to wait.
     delay_ms: u64,
@@ -174,14 +174,6 @@ impl<E: Environment> Engine<E> {
             false
         });
         (self.schedule, self.cluster.speed) = (Some(schedule), Some(Speed::default()));
-    }
-
-    /// Says whether clients have been failing for a while. An adaptive plan then lets the system
-    /// recover, because further faults would test nothing.
-    pub fn set_outage(&mut self, is_in_outage: bool) {
-        if let Some(schedule) = &mut self.schedule {
-            schedule.is_in_outage = is_in_outage;
-        }
     }
 
     /// Whether a kind of fault of an adaptive plan has not had its turn, so that the main phase

@@ -62,9 +62,6 @@ impl Schedule {
             return false;
         }
         let is_outstanding = self.is_outstanding(fault.entry);
-        if !is_outstanding && self.is_in_outage && !self.settings.has_fixed_rhythm {
-            return false;
-        }
         // A killed node may use up `max-down` for the rest of the run, and a paused one returns at
         // once. So the first pause precedes all kills, and a repetition makes way for a first one.
         let goes_first = |other: &Queued| {

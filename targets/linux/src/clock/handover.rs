@@ -95,11 +95,8 @@ fn wait_for_clock_code(pid: i32) {
 
 /// Lets the controller intercept `sync` and `syncfs` of this process and its descendants. The
 /// first process of a container calls it once its disks are mounted, before it starts a thread.
-pub fn report_syncs() {
-    report_calls(true, false);
-}
-
-/// The same for the calls that concern its clocks, too. With `has_clocks`, it waits for the
+///
+/// With `has_clocks`, it also intercepts the calls that concern clocks, and waits for the
 /// controller, so that its program has the node's clocks from the start.
 pub fn report_calls(has_disks: bool, has_clocks: bool) {
     let stream = match has_clocks {

@@ -49,9 +49,7 @@ pub(crate) use unnamed_files::UNNAMED_PREFIX;
 
 pub use deadlines::untranslated_waits;
 pub(crate) use family::{open_family, open_process, thread_directory};
-pub use handover::{
-    accept_calls, note_container_command, report_calls, report_calls_later, report_syncs,
-};
+pub use handover::{accept_calls, note_container_command, report_calls, report_calls_later};
 pub(crate) use syncs::SyncTarget;
 pub use syncs::may_have_missed_syncs;
 pub(crate) use warden::follow;

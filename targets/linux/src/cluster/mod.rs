@@ -232,9 +232,6 @@ impl Announcer {
 /// So much of a log line is searched for events.
 const EVENT_LINE_BYTES_MAX: usize = 4096;
 
-/// The ends of a process that are crashes even while it shuts down.
-pub const FATAL_SIGNALS: &[&str] = &["signal 4", "signal 6", "signal 7", "signal 8", "signal 11"];
-
 impl RealCluster {
     #[doc(hidden)]
     pub fn assemble(parts: Parts) -> Self {

@@ -69,14 +69,6 @@ impl<'a> Leftovers<'a> {
     }
 }
 
-/// Removes the pods and the Lease that a killed run has left.
-///
-/// # Errors
-/// Another run is using the namespace, or the cluster refuses.
-pub fn remove_leftovers(kubectl: &Kubectl, holder: &str) -> Result<(), KubernetesError> {
-    Leftovers::find(kubectl)?.remove(holder)
-}
-
 pub(super) fn ready_pods_annotation(
     kubectl: &Kubectl,
     names: &[&str],

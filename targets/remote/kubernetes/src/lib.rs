@@ -46,7 +46,7 @@ pub use bundled::BundledPods;
 pub use deletion::Deletion;
 pub use kubectl::{IN_CLUSTER, Kubectl, KubernetesError};
 pub use leftovers::Leftovers;
-pub use leftovers::remove_leftovers;
+
 pub use selector::{PodSelector, SelectedPod, SelectionOptions};
 pub use workload::{Workload, WorkloadSpec, granted};
 

@@ -128,12 +128,6 @@ pub(super) fn rejecting_statuses(client: &ClientConfig) -> Vec<u16> {
 }
 
 impl ClientConfig {
-    /// Whether servers issue tokens to its clients.
-    #[doc(hidden)]
-    pub fn has_login(&self) -> bool {
-        self.has(KEY.name()) || self.get::<String>("http").is_some_and(|url| url.contains('@'))
-    }
-
     /// The names of `{saved:NAME}` that no request saves, so that steps have to.
     #[doc(hidden)]
     pub fn values_needed_from_steps(&self) -> Vec<String> {
