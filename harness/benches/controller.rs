@@ -22,6 +22,9 @@ use workloads::catalogue::{Phases, Settings, workload};
 use workloads::choice::{NodeChoice, Policy};
 use workloads::generator::{GeneratorExt, ops};
 
+// The inner crates need the version, which the library defines.
+use tribunal as _;
+
 const OPERATIONS: usize = 1_000_000;
 const RUNS: usize = 5;
 

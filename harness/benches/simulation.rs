@@ -21,6 +21,9 @@ use std::process::Command;
 use std::time::{Duration, Instant};
 use targets_systems::catalogue::target;
 
+// The inner crates need the version, which the library defines.
+use tribunal as _;
+
 const RUNS: usize = 5;
 /// Cases of a hunt that are taken apart.
 const CASES: u64 = 100;

@@ -1,7 +1,7 @@
 //! A system of your own as a pure state machine.
 //!
-//! Implement [`Protocol`], and either [`Serves`] for the requests of an interface or [`Service`] for
-//! your own. [`Bundled`] then makes it a [`Target`](crate::Target) for
+//! Implement [`Protocol`], and either [`Serves`] for the requests of an interface or [`Service`]
+//! for your own. [`Bundled`] then makes it a [`Target`](crate::Target) for
 //! [`Test::system`](crate::Test::system). `harness/examples/own_system/` has such a system.
 
 pub use targets_core::interfaces::{Interface, Reply, Request, Value};

@@ -27,6 +27,9 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
 
+// The parser of commands needs the version, which the library defines.
+use tribunal as _;
+
 const COLUMNS_MAX: usize = 100;
 
 /// Crates, and folders of other crates, whose code sees neither clock nor random state.

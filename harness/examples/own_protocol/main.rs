@@ -1,9 +1,9 @@
 //! A protocol of one's own on trial: `cargo run --release -p tribunal --example own_protocol`.
 //!
 //! `register.rs` is the protocol: a pure state machine ([`tribunal::protocol::Protocol`]) that says
-//! how clients use it ([`tribunal::protocol::Service`]). `hunt.rs` puts it into the simulated world.
-//! This plays one seed after another, first correct and then with each of its bugs, and prints the
-//! first history that proves the claim broken.
+//! how clients use it ([`tribunal::protocol::Service`]). `hunt.rs` puts it into the simulated
+//! world. This plays one seed after another, first correct and then with each of its bugs, and
+//! prints the first history that proves the claim broken.
 
 mod hunt;
 mod register;

@@ -4,7 +4,8 @@
 use crate::support::cases::{case_of, played};
 use crate::support::tribunal;
 use checkers_core::verdict::Verdict;
-use harness_case::{RunPart, TestCase};
+use harness_case::{CaseDraft, RunPart, TestCase};
+use harness_config::PartialSpec;
 use harness_config::exit::Failure;
 use harness_run::runner::script::script_of;
 use harness_run::verdict::judge::judge_in_memory;
@@ -48,10 +49,12 @@ fn a_planted_bug_is_shrunk_to_a_few_operations_and_faults() {
         assert!(best.case.spec.nodes <= 3, "{words}: {after:?}");
         assert!(after.runs <= 1200, "{words}: {} runs", after.runs);
         // Stored and read again it is the same run.
-        let words = best.case.words()[2..].join(" ");
-        let again =
-            TestCase { plan: best.case.plan, operations: best.case.operations, ..case_of(&words) };
-        assert_eq!(broken(&again), Some(checker), "{words}");
+        let words = best.case.words();
+        let spec =
+            PartialSpec::parse(words[2..].iter().map(String::as_str)).expect("they are valid");
+        let parsed = CaseDraft::load(spec).and_then(CaseDraft::resolve_unplanned).expect("a case");
+        let again = TestCase { plan: best.case.plan, operations: best.case.operations, ..parsed };
+        assert_eq!(broken(&again), Some(checker), "{words:?}");
         assert_eq!(played(&again).simulated_ns, after.simulated_ns);
     }
 }

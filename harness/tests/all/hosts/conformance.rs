@@ -133,8 +133,8 @@ echo 'cut, then healed'"#
     assert!(text.contains("\ncut, then healed\n"), "{text}");
 }
 
-/// Witnesses of which the first also sends the second UDP and the IP protocol 253. That one logs the
-/// latter, for as long as it hears it.
+/// Witnesses of which the first also sends the second UDP and the IP protocol 253. That one logs
+/// the latter, for as long as it hears it.
 fn start_senders(staging: &mut Staging) {
     let program = r#"
 import contextlib, socket, sys, threading, time

@@ -1,8 +1,8 @@
 //! Finds traffic between nodes that passes through Unix sockets, which no fault of links reaches.
 //!
 //! The kernel lists lasting connections with both ends. For everything else, each socket file that
-//! a node can open across a cut is watched. It counts as used unless its access time, or the absence
-//! of any lookup by that node, shows the opposite.
+//! a node can open across a cut is watched. It counts as used unless its access time, or the
+//! absence of any lookup by that node, shows the opposite.
 
 use super::RealCluster;
 use crate::clock::open_process;

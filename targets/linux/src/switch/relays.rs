@@ -1,8 +1,8 @@
-//! Notices that something outside of the cluster, such as a proxy, carries the data of a node across
-//! a cut. Pure.
+//! Notices that something outside of the cluster, such as a proxy, carries the data of a node
+//! across a cut. Pure.
 //!
-//! Both sides of a cut may use the same database, so contact with an outsider shows nothing. A relay
-//! shows in a flow that brings a node nothing but data which only the other side has sent.
+//! Both sides of a cut may use the same database, so contact with an outsider shows nothing. A
+//! relay shows in a flow that brings a node nothing but data which only the other side has sent.
 
 use crate::ip_packet::{Flow, IpPacket};
 use std::collections::{BTreeMap, BTreeSet, HashMap};
