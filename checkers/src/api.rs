@@ -160,7 +160,7 @@ pub mod provenance {
 
 /// Why a verdict is unknown, a fault had no effect, or a run has a warning.
 pub mod reason {
-    pub use checkers_core::reason::Reason;
+    pub use checkers_core::reason::{Reason, Reasons};
 }
 
 /// Checks of services.
@@ -309,5 +309,5 @@ pub mod watch {
 
 #[doc(hidden)]
 pub mod sorting {
-    pub use checkers_core::sorting::{MergeSort, SharedSort};
+    pub use checkers_core::sorting::SharedSort;
 }

@@ -17,10 +17,9 @@ pub const CHECKER: &str = "audit";
 /// A doubt if the baseline or an audit step has failed.
 pub fn judge_evidence(history: &History, recovery: Option<&Expectation>) -> Option<Judgement> {
     let baseline = RollCall::baseline(history)?;
-    let doubt = |why, reason| {
+    let doubt = |why: String, reason| {
         let (checker, claim) = ("evidence".to_owned(), "the run collects its evidence".to_owned());
-        Judgement { checker, claim, verdict: Verdict::Unknown { why }, figures: Vec::new() }
-            .with_reason(reason)
+        Judgement { checker, claim, verdict: Verdict::unknown(reason, why), figures: Vec::new() }
     };
     if baseline.serving.is_empty() {
         let failure = baseline.describe_failure(baseline.errors.keys().next()?, "of the start");
@@ -45,18 +44,18 @@ pub fn judge_missing_node(
     let (index, last) = RollCall::all_in(history).find(|(_, it)| it.is_final)?;
     let node = last.missing_node(&baseline, excused)?;
     let sentence = last.describe_failure(node, "of the final heal, although it did at the start");
-    let (checker, verdict, reason) = match recovery {
+    let (checker, verdict) = match recovery {
         Some(expected) => {
             let end_ns = history.events()[index].time_ns;
             let span = (end_ns.saturating_sub(last.waited_ns), end_ns);
             let mut evidence = record_evidence::<RollCall>(index, span, "did not serve".to_owned());
             evidence.node = Some(quoted(node, TEXT_CHARS_MAX));
             let verdict = expected.verdict(sentence, vec![evidence], None);
-            (crate::recovery::CHECKER, verdict, expected.reason())
+            (crate::recovery::CHECKER, verdict)
         }
-        None => ("convergence", Verdict::Unknown { why: sentence }, Reason::NodeUnresponsive),
+        None => ("convergence", Verdict::unknown(Reason::NodeUnresponsive, sentence)),
     };
     let claim = format!("as many nodes of {target} serve at the end as at the start");
     let figures = vec![("nodes in the baseline".to_owned(), baseline.serving.len().to_string())];
-    Some(Judgement { checker: checker.to_owned(), claim, verdict, figures }.with_reason(reason))
+    Some(Judgement { checker: checker.to_owned(), claim, verdict, figures })
 }

@@ -23,6 +23,7 @@ use checkers_core::history::model::FaultSpan;
 use checkers_core::history::notes::Phase;
 use checkers_core::history::pairing::{self, Operation};
 use checkers_core::history::{EventType, History, Symbol};
+use checkers_core::reason::Reason;
 use checkers_core::sorting::SharedSort;
 use checkers_core::stats;
 use checkers_core::verdict::{
@@ -200,10 +201,13 @@ fn verdict(
     bound_ms: u64,
 ) -> Verdict {
     if let Some(why) = scene.excuse(history) {
-        return Verdict::Unknown { why };
+        return Verdict::unknown(Reason::Undecided, why);
     }
     if attempts.is_empty() {
-        return Verdict::Unknown { why: "no request was sent after all faults were healed".into() };
+        return Verdict::unknown(
+            Reason::Undecided,
+            "no request was sent after all faults were healed",
+        );
     }
     let silence = Silence { history, scene, operations, bound_ms };
     let whole = stretch(attempts);
@@ -227,13 +231,14 @@ fn verdict(
     let key = key.map_or(String::new(), |key| {
         format!(" for key {}", quoted(history.text(key), TEXT_CHARS_MAX))
     });
-    Verdict::Unknown {
-        why: format!(
+    Verdict::unknown(
+        Reason::Undecided,
+        format!(
             "there was no response{key}, but requests were sent for only {} ms of the {bound_ms} \
              ms allowed",
             milliseconds(span)
         ),
-    }
+    )
 }
 
 /// What it takes to tell of a silence.

@@ -81,9 +81,9 @@ pub fn attribute_outage(mut judgement: Judgement, history: &History) -> Judgemen
     else {
         return judgement;
     };
-    judgement.verdict = Verdict::Unknown { why };
+    judgement.verdict = Verdict::unknown(Reason::CredentialsRejected, why);
     judgement.figures.clear();
-    judgement.with_reason(Reason::CredentialsRejected)
+    judgement
 }
 
 #[cfg(test)]

@@ -57,9 +57,7 @@ pub fn check(
         verdict: outage.unwrap_or(Verdict::Valid),
         figures: vec![(label, served.to_string())],
     };
-    judgement
-        .with_reason(expected.reason())
-        .skipped_if(served == 0, "no minority stayed away for long enough")
+    judgement.skipped_if(served == 0, "no minority stayed away for long enough")
 }
 
 /// By index: when a fault or an exit begins to hinder the system, changes, or ends. Each has the

@@ -112,14 +112,16 @@ fn check_with(
     let verdict = match late {
         Some(evidence) => Verdict::Invalid { evidence: Box::new(Evidence::Order(evidence)) },
         None if reasons.is_empty() => Verdict::Valid,
-        None => Verdict::Unknown { why: format!("too little progress: {}", reasons.join("; ")) },
+        None => Verdict::unknown(
+            Reason::TooFewOperations,
+            format!("too little progress: {}", reasons.join("; ")),
+        ),
     };
     let claim = match bound_ns {
         Some(bound_ns) => format!("{target} recovers within {}", seconds(bound_ns)),
         None => format!("{target} keeps serving reads and writes"),
     };
     Judgement { checker: "progress".to_owned(), claim, verdict, figures }
-        .with_reason(Reason::TooFewOperations)
 }
 
 /// Whether the argument of a transaction has a step that writes.
@@ -405,7 +407,7 @@ mod tests {
     }
 
     fn why(judgement: Judgement) -> String {
-        let Verdict::Unknown { why } = judgement.verdict else { panic!("{judgement:?}") };
+        let Verdict::Unknown { why, .. } = judgement.verdict else { panic!("{judgement:?}") };
         why
     }
 

@@ -4,6 +4,7 @@
 use checkers_core::budget::Budget;
 use checkers_core::evidence_ops::evidence_at;
 use checkers_core::history::{Datum, Event, EventType, History, Process, Symbols};
+use checkers_core::reason::Reason;
 use checkers_core::service::Attempt;
 use checkers_core::verdict::{Evidence, Judgement, OrderEvidence, Verdict};
 use checkers_core::words::quoted;
@@ -114,7 +115,9 @@ pub fn check(claim: &str, history: &History, _: &Budget<'_>) -> Judgement {
                 evidence: Box::new(Evidence::Order(OrderEvidence::of(None, ops, sentence))),
             }
         }
-        Validity::Undecided(_) => Verdict::Unknown { why: or("the checker could not decide") },
+        Validity::Undecided(_) => {
+            Verdict::unknown(Reason::Undecided, or("the checker could not decide"))
+        }
     };
     Judgement { checker: "custom".to_owned(), claim: claim.to_owned(), verdict, figures }
 }

@@ -19,6 +19,7 @@
 
 pub use checkers_core::budget::Budget;
 pub use checkers_core::history::{Event, EventType, History, Process};
+pub use checkers_core::reason::{Reason, Reasons};
 pub use checkers_core::verdict::{Judgement, Verdict};
 pub use checkers_linearizable::{Object, Semantics, check, check_model};
 

@@ -213,7 +213,7 @@ fn call_rows(operations: &Operations<'_>) -> Table<CallRow> {
 /// Why nothing, or less than it seems, was decided.
 fn reservations(judgements: &[Judgement]) -> Vec<String> {
     let unknown = judgements.iter().filter_map(|judgement| match &judgement.verdict {
-        Verdict::Unknown { why } => Some(format!("{}: {why}", judgement.checker)),
+        Verdict::Unknown { why, .. } => Some(format!("{}: {why}", judgement.checker)),
         Verdict::Valid | Verdict::Invalid { .. } => None,
     });
     unknown.take(ROWS_MAX).map(|said| text::plain(&said)).collect()

@@ -58,7 +58,7 @@ impl Scope {
                     scope.untested.push(format!("{check} (skipped): {}", text::plain(why)));
                 }
                 (Verdict::Valid, None) => scope.tested.push(format!("{check}: {claim}")),
-                (Verdict::Unknown { why }, None) => {
+                (Verdict::Unknown { why, .. }, None) => {
                     scope.untested.push(format!("{check} (unknown): {}", text::plain(why)));
                 }
                 (Verdict::Invalid { .. }, None) => {}

@@ -224,7 +224,7 @@ fn evidences(judgements: &[Judgement]) -> impl Iterator<Item = &Evidence> {
 pub(crate) fn outcome(judgements: &[Judgement]) -> (&'static str, Option<String>) {
     match decisive(judgements).map(|judgement| &judgement.verdict) {
         Some(Verdict::Valid) => ("valid", None),
-        Some(Verdict::Unknown { why }) => ("unknown", Some(text::plain_long(why))),
+        Some(Verdict::Unknown { why, .. }) => ("unknown", Some(text::plain_long(why))),
         Some(Verdict::Invalid { evidence }) => {
             ("invalid", Some(text::plain_long(evidence.sentence())))
         }
@@ -362,7 +362,7 @@ fn banners(facts: &RunFacts, operations: &Operations<'_>) -> Vec<Banner> {
 fn judged(judgement: &Judgement) -> Judged {
     let why = match &judgement.verdict {
         Verdict::Valid => String::new(),
-        Verdict::Unknown { why } => text::plain(why),
+        Verdict::Unknown { why, .. } => text::plain(why),
         Verdict::Invalid { evidence } => text::plain_long(evidence.sentence()),
     };
     let figures = judgement
@@ -370,6 +370,7 @@ fn judged(judgement: &Judgement) -> Judged {
         .iter()
         .filter(|it| it.0 != checkers_core::verdict::VIOLATED_FIGURE)
         .take(FIGURES_MAX);
+    let reasons = checkers_core::verdict::reported(judgement.reasons());
     Judged {
         checker: reworded(&judgement.checker),
         claim: text::plain(&judgement.claim),
@@ -377,6 +378,7 @@ fn judged(judgement: &Judgement) -> Judged {
         why,
         figures: figures
             .map(|(label, figure)| Fact::new(&reworded(label), text::plain(figure)))
+            .chain(reasons.iter().map(|reason| Fact::new("reason", reason.code().to_owned())))
             .collect(),
     }
 }

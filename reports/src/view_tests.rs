@@ -25,6 +25,7 @@ use checkers::liveness;
 use checkers_core::history::notes::{FaultNote, FaultStep, Note, Phase};
 use checkers_core::history::trace::{Trace, TraceEvent, Traced};
 use checkers_core::history::{Datum, Event, EventType, History, Process};
+use checkers_core::reason::Reason;
 use checkers_core::verdict::{
     Evidence, EvidenceOp, EvidenceStep, Judgement, OrderEvidence, Verdict,
 };
@@ -422,7 +423,7 @@ impl goldenscript::Runner for Trial {
                 String::new()
             }
             "unknown" => {
-                self.judge("vacuity", Verdict::Unknown { why: text(0) });
+                self.judge("vacuity", Verdict::unknown(Reason::Undecided, text(0)));
                 String::new()
             }
             "valid" => {

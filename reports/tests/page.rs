@@ -10,6 +10,7 @@ use base64::Engine as _;
 use checkers_core::history::notes::{FaultNote, FaultStep, Note};
 use checkers_core::history::trace::{Trace, TraceEvent, Traced};
 use checkers_core::history::{Datum, Event, EventType, History, Process};
+use checkers_core::reason::Reason;
 use checkers_core::verdict::{
     AnomalyEvidence, Evidence, EvidenceEdge, EvidenceMop, FoundAnomaly, Judgement, LeadersSeen,
     SilenceEvidence, Verdict,
@@ -200,7 +201,7 @@ fn hostile_judgements(text: &str, history: &History) -> Vec<Judgement> {
             }
         }
     }
-    judgements[1].verdict = Verdict::Unknown { why: text.to_owned() };
+    judgements[1].verdict = Verdict::unknown(Reason::Undecided, text.to_owned());
     judgements.push(hostile_silence(text, &judgements[0]));
     judgements.push(hostile_anomalies(text, &judgements[0]));
     judgements

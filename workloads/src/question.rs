@@ -4,6 +4,7 @@ use checkers::consistency::{self, Consistency};
 use checkers::invariants::{self, DeliveryClaim, Invariant};
 use checkers_core::budget::Budget;
 use checkers_core::history::History;
+use checkers_core::reason::Reason;
 use checkers_core::verdict::{Judgement, Verdict};
 use checkers_linearizable::{Live, Object, Semantics};
 use checkers_transactions::Kind;
@@ -118,7 +119,7 @@ fn transactions_of(
         return Judgement {
             checker: "transactions".to_owned(),
             claim: claim.to_owned(),
-            verdict: Verdict::Unknown { why },
+            verdict: Verdict::unknown(Reason::Undecided, why),
             figures: Vec::new(),
         };
     };

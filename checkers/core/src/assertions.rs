@@ -7,6 +7,7 @@
 //! ```
 
 use crate::history::{Datum, Event, EventType, History, Process, Symbols};
+use crate::reason::Reason;
 use crate::verdict::{Evidence, EvidenceOp, Judgement, OrderEvidence, Verdict};
 use serde::{Deserialize, Serialize};
 
@@ -105,7 +106,7 @@ pub fn check(target: &str, history: &History) -> Option<Judgement> {
     let (failed, unchecked): (Vec<_>, Vec<_>) = findings(history).partition(|it| it.2.certain);
     let verdict = match evidence(&failed) {
         Some(evidence) => Verdict::Invalid { evidence: Box::new(Evidence::Order(evidence)) },
-        None => Verdict::Unknown { why: unchecked.first()?.2.text() },
+        None => Verdict::unknown(Reason::Undecided, unchecked.first()?.2.text()),
     };
     Some(Judgement {
         checker: "assertions".to_owned(),
@@ -119,6 +120,7 @@ pub fn check(target: &str, history: &History) -> Option<Judgement> {
 mod tests {
     use super::{Finding, check};
     use crate::history::History;
+    use crate::reason::Reason;
     use crate::verdict::Verdict;
 
     #[test]
@@ -132,7 +134,7 @@ mod tests {
         };
         let why = "n1: a record is torn".to_owned();
         let unchecked = Finding::unchecked("n1", "a record is torn");
-        assert_eq!(verdict_after(unchecked), Verdict::Unknown { why });
+        assert_eq!(verdict_after(unchecked), Verdict::unknown(Reason::Undecided, why));
         let Verdict::Invalid { evidence } = verdict_after(Finding::failed("n2", "no\ngaps")) else {
             panic!("an assertion failed")
         };

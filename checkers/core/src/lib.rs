@@ -5,7 +5,6 @@
 pub mod assertions;
 pub mod budget;
 pub mod check_table;
-mod compat;
 pub mod crashes;
 pub mod evidence_ops;
 pub mod fault_names;
@@ -16,7 +15,7 @@ pub mod provenance;
 pub mod ranges;
 pub mod reason;
 pub mod service;
-mod shared_sort;
+pub mod sorting;
 pub mod stats;
 pub mod still_answering;
 pub mod timeline;
@@ -27,7 +26,6 @@ pub mod views;
 pub mod watch;
 pub mod words;
 
-pub use compat::sorting;
 pub use history::model::adapter::errors as logins;
 
 #[cfg(test)]

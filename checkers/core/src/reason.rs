@@ -100,7 +100,7 @@ reasons! {
 
     Other = "other": "Anything else, including a code from a later version."
 
-    // New reasons come last, so that released ones keep their discriminants.
+
     CredentialsRejected = "credentials-rejected": "A node rejected the credentials of the clients."
     UncaughtException = "uncaught-exception": "A node logged an exception that is no violation."
     DamagedHistory = "damaged-history": "A record that a check needs is missing or unreadable."
@@ -238,6 +238,30 @@ impl Reason {
 
     pub(crate) fn from_code(code: &str) -> Self {
         Self::with_code(code).unwrap_or(Self::Other)
+    }
+}
+
+/// The causes of an unknown verdict: at least one, each once, and the most important first.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Reasons(Vec<Reason>);
+
+impl Reasons {
+    /// Adds a less important cause.
+    pub fn add(&mut self, reason: Reason) {
+        if !self.0.contains(&reason) {
+            self.0.push(reason);
+        }
+    }
+
+    /// The causes in order.
+    pub fn as_slice(&self) -> &[Reason] {
+        &self.0
+    }
+}
+
+impl From<Reason> for Reasons {
+    fn from(reason: Reason) -> Self {
+        Self(vec![reason])
     }
 }
 

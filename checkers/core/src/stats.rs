@@ -5,7 +5,7 @@
 
 use crate::history::notes::Phase;
 use crate::history::{EventType, History, Symbol};
-use crate::shared_sort::SharedSort;
+use crate::sorting::SharedSort;
 use serde::{Deserialize, Serialize};
 
 /// How the operations of one function ended.

@@ -124,19 +124,18 @@ fn judgement(
         ("faults asked for", requested as u64),
         ("faults observed", seen as u64),
     ];
-    let verdict = if reasons.is_empty() {
-        Verdict::Valid
-    } else {
-        let texts: Vec<&str> = reasons.iter().map(|(_, text)| text.as_str()).collect();
-        Verdict::Unknown { why: format!("vacuous: {}", texts.join("; ")) }
+    let verdict = match Verdict::unless(reasons.iter().cloned()) {
+        Verdict::Unknown { reasons, why } => {
+            Verdict::Unknown { reasons, why: format!("vacuous: {why}") }
+        }
+        verdict => verdict,
     };
-    let judgement = Judgement {
+    Judgement {
         checker: "vacuity".to_owned(),
         claim: "the run exercised its workload and faults".to_owned(),
         verdict,
         figures: figures.map(|(name, figure)| (name.to_owned(), figure.to_string())).to_vec(),
-    };
-    reasons.iter().map(|(reason, _)| *reason).fold(judgement, Judgement::with_reason)
+    }
 }
 
 /// What is said of a bare history in which nobody got an answer that anything could contradict.

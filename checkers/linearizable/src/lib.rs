@@ -50,6 +50,7 @@ pub use semantics::Semantics;
 
 use checkers_core::budget::Budget;
 use checkers_core::history::History;
+use checkers_core::reason::Reason;
 use checkers_core::verdict::{Evidence, Judgement, Verdict};
 use engine::{Engine, Found, Outcome};
 use model::{Monitored, Part};
@@ -74,7 +75,8 @@ pub fn check(
         Ok(None) => register::check(claim, history, with_cas, semantics, budget),
         Err(misfit) => {
             let why = Unfit::from(misfit).to_string();
-            Question { claim, semantics }.judgement(Verdict::Unknown { why }, Vec::new())
+            Question { claim, semantics }
+                .judgement(Verdict::unknown(Reason::Undecided, why), Vec::new())
         }
     }
 }
@@ -204,7 +206,7 @@ pub fn check_model<M: Model>(
         Ok(calls) => calls,
         Err(unfit) => {
             let why = unfit.to_string();
-            return question.judgement(Verdict::Unknown { why }, Vec::new());
+            return question.judgement(Verdict::unknown(Reason::Undecided, why), Vec::new());
         }
     };
     let parts = &calls.parts;
@@ -237,7 +239,7 @@ fn conclude<M: Model>(
         Verdict::Invalid { evidence: Box::new(Evidence::Order(evidence)) }
     } else {
         unknown(rounds, budget, |part| (parts[part].name.as_deref(), required(&parts[part])))
-            .map_or(Verdict::Valid, |why| Verdict::Unknown { why })
+            .map_or(Verdict::Valid, |why| Verdict::unknown(Reason::Undecided, why))
     };
     question.judgement(verdict, figures(rounds, counts, |part| parts[part].name.as_deref()))
 }

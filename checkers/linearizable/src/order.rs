@@ -13,6 +13,7 @@ use super::rounds::Rounds;
 use super::{Object, Semantics, calls, check, check_model, decide, register};
 use checkers_core::budget::Budget;
 use checkers_core::history::History;
+use checkers_core::reason::Reason;
 use checkers_core::verdict::{Judgement, Verdict};
 
 /// An order for every part of a history of this object, each of them verified.
@@ -80,7 +81,8 @@ pub fn linearize_model<M: Model>(
 /// A history may be linearizable although nobody can say in which order.
 fn without_order(mut judgement: Judgement, why: &str) -> Box<Judgement> {
     if judgement.verdict == Verdict::Valid {
-        judgement.verdict = Verdict::Unknown { why: format!("it is linearizable, but {why}") };
+        judgement.verdict =
+            Verdict::unknown(Reason::Undecided, format!("it is linearizable, but {why}"));
     }
     Box::new(judgement)
 }

@@ -18,6 +18,7 @@ use super::problem::{Op, Problem};
 use super::words::Words;
 use checkers_core::history::notes::Phase;
 use checkers_core::history::{Datum, EventType, History, Symbol, Value};
+use checkers_core::reason::Reason;
 use checkers_core::verdict::{OrderEvidence, Verdict};
 use checkers_linearizable::Semantics;
 use checkers_linearizable::engine::NEVER;
@@ -54,11 +55,11 @@ pub(super) fn judge(
     let mut keys = Keys::default();
     keys.data.insert(semantics.initial.clone(), 0);
     if let Err(why) = keys.read(history, semantics) {
-        return Verdict::Unknown { why };
+        return Verdict::unknown(Reason::Undecided, why);
     }
     let phases = phases(history);
     if !phases.is_empty() && !phases.iter().any(|(phase, _)| *phase == Phase::FinalReads) {
-        return Verdict::Unknown { why: "the run ended before its final reads".to_owned() };
+        return Verdict::unknown(Reason::IncompleteRun, "the run ended before its final reads");
     }
     let begun = phases.iter().find(|(phase, _)| *phase == Phase::FinalReads).map(|(_, at)| *at);
     for register in &mut keys.registers {
@@ -75,7 +76,7 @@ pub(super) fn judge(
             return invalid(shown(&words, sentence, ops));
         }
     }
-    keys.undecided(history).map_or(Verdict::Valid, |why| Verdict::Unknown { why })
+    Verdict::unless(keys.undecided(history))
 }
 
 fn phases(history: &History) -> Vec<(Phase, u32)> {
@@ -138,7 +139,7 @@ impl Keys {
     }
 
     /// Why it cannot be said that all keys converged, if no key certainly failed to.
-    fn undecided(&self, history: &History) -> Option<String> {
+    fn undecided(&self, history: &History) -> Option<(Reason, String)> {
         let acknowledged =
             |register: &&Register| register.writes.iter().any(|(_, op)| op.ret != NEVER);
         let written = self.registers.iter().filter(acknowledged).count();
@@ -151,24 +152,26 @@ impl Keys {
         };
         let mut unread = self.registers.iter().filter(|r| acknowledged(r) && r.reads.is_empty());
         if let Some(first) = unread.next() {
-            return Some(format!(
+            let why = format!(
                 "{} of {written} written keys have no final read with a result; the first is {}",
                 1 + unread.count(),
                 name(first)
-            ));
+            );
+            return Some((Reason::Undecided, why));
         }
         if written == 0 {
-            return Some("no write was acknowledged".to_owned());
+            return Some((Reason::TooFewOperations, "no write was acknowledged".to_owned()));
         }
         let differs = |register: &&Register| {
             register.reads.iter().any(|(value, _)| *value != register.reads[0].0)
         };
         let first = self.registers.iter().find(differs)?;
-        Some(format!(
+        let why = format!(
             "the final reads of {} differ, but an indeterminate write may have taken effect \
              between them",
             if first.writes.is_empty() { "a key".to_owned() } else { name(first) }
-        ))
+        );
+        Some((Reason::Undecided, why))
     }
 }
 

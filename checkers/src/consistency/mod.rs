@@ -46,6 +46,7 @@ pub(crate) use evidence::OPS_SHOWN_MAX;
 
 use checkers_core::budget::Budget;
 use checkers_core::history::History;
+use checkers_core::reason::Reason;
 use checkers_core::verdict::{Evidence, Judgement, OrderEvidence, Verdict};
 use checkers_linearizable::Semantics;
 use convergence::Winner;
@@ -161,7 +162,7 @@ fn judge(
 ) -> Verdict {
     let reading = match ops::read(history, semantics) {
         Ok(reading) => reading,
-        Err(why) => return Verdict::Unknown { why },
+        Err(why) => return Verdict::unknown(Reason::Undecided, why),
     };
     let problem = &reading.problem;
     let mut figure = |name: &str, value: usize| figures.push((name.to_owned(), value.to_string()));
@@ -188,8 +189,8 @@ fn judge(
             invalid(evidence::find(history, &reading, question, budget))
         }
         (Outcome::Kept, None) => Verdict::Valid,
-        (Outcome::Kept, Some(doubt)) => Verdict::Unknown { why: doubt.clone() },
-        (Outcome::Spent(why), _) => Verdict::Unknown { why },
+        (Outcome::Kept, Some(doubt)) => Verdict::unknown(Reason::Undecided, doubt.clone()),
+        (Outcome::Spent(why), _) => Verdict::unknown(Reason::Undecided, why),
     }
 }
 

@@ -121,7 +121,6 @@ fn excuse_lag(judgement: &mut Judgement, why: String, reason: Reason) {
         && FINAL_READ_CHECKERS.contains(&judgement.checker.as_str())
         && !judgement.figures.iter().any(is_lasting)
     {
-        *judgement = Judgement { verdict: Verdict::Unknown { why }, ..judgement.clone() }
-            .with_reason(reason);
+        judgement.verdict = Verdict::unknown(reason, why);
     }
 }

@@ -22,7 +22,7 @@ impl FinalState {
         let mut overdue = diverged
             .iter()
             .filter_map(|(key, state)| Some((*key, self.overdue_difference(state)?)));
-        let mut reason = Reason::ReplicationLag;
+
         let verdict = if let Some((key, (one, other))) = overdue.next() {
             let sentence = format!(
                 "nodes still disagree on {} of {keys} keys after {}; in the last reads{}, {}",
@@ -37,14 +37,12 @@ impl FinalState {
         } else if !diverged.is_empty() {
             let count = diverged.len();
             let why = format!("nodes disagreed on {count} keys, and were not read at the deadline");
-            Verdict::Unknown { why: self.describe_backlog().unwrap_or(why) }
+            Verdict::unknown(Reason::ReplicationLag, self.describe_backlog().unwrap_or(why))
         } else if let Some(why) = self.unread() {
-            reason = Reason::FinalReadsMissing;
-            Verdict::Unknown { why }
+            Verdict::unknown(Reason::FinalReadsMissing, why)
         } else {
-            reason = Reason::NodeUnresponsive;
             let why = self.describe_missing_nodes(history);
-            why.map_or(Verdict::Valid, |why| Verdict::Unknown { why })
+            why.map_or(Verdict::Valid, |why| Verdict::unknown(Reason::NodeUnresponsive, why))
         };
         let answering = self.nodes.iter().filter(|node| node.has_answered).count();
         let figures = vec![
@@ -55,7 +53,6 @@ impl FinalState {
         let claim = format!("the nodes of {target} converge");
         let has_compared = self.written().any(|(_, key)| key.observations().nth(1).is_some());
         Judgement { checker: "convergence".to_owned(), claim, verdict, figures }
-            .with_reason(reason)
             .skipped_if(!has_compared, "no key was read from more than one node")
     }
 

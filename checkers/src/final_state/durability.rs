@@ -91,15 +91,14 @@ impl FinalState {
                 count(&lagging),
                 of_key(*key)
             );
-            Verdict::Unknown { why: self.describe_backlog().unwrap_or(why) }
+            Verdict::unknown(Reason::ReplicationLag, self.describe_backlog().unwrap_or(why))
         } else {
-            self.unread().map_or(Verdict::Valid, |why| Verdict::Unknown { why })
+            self.unread()
+                .map_or(Verdict::Valid, |why| Verdict::unknown(Reason::FinalReadsMissing, why))
         };
         let claim = format!("{target} keeps every acknowledged write");
-        let reason =
-            if lagging.is_empty() { Reason::FinalReadsMissing } else { Reason::ReplicationLag };
+
         Judgement { checker: "durability".to_owned(), claim, verdict, figures }
-            .with_reason(reason)
             .skipped_if(acknowledged == 0, "no write was acknowledged")
     }
 

@@ -201,7 +201,7 @@ fn a_backlog_excuses_missing_elements_but_no_unexpected_one() {
         state(run, DataModel::Set).excuse_backlog(&mut judgement);
         judgement.verdict
     };
-    assert!(matches!(judge(&run), Verdict::Unknown { why } if why.contains("converge-within")));
+    assert!(matches!(judge(&run), Verdict::Unknown { why, .. } if why.contains("converge-within")));
     run.ok("n1", "read", 0, "null", "[99]");
     assert_eq!(judge(&run).word(), "invalid");
     assert_eq!(judge(&drain_backlog(|_| 39).0).word(), "invalid");

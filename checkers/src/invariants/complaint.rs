@@ -10,6 +10,7 @@ use super::functions::Unsupported;
 use checkers_core::evidence_ops::evidence_op;
 use checkers_core::history::History;
 use checkers_core::history::pairing::Operation;
+use checkers_core::reason::Reason;
 use checkers_core::sorting::SharedSort;
 use checkers_core::verdict::{Evidence, Judgement, OrderEvidence, VIOLATED_FIGURE, Verdict};
 
@@ -97,15 +98,15 @@ impl<'a> Complaints<'a> {
                     .extend(self.kinds.iter().map(|it| (VIOLATED_FIGURE.into(), it.name.into())));
                 Verdict::Invalid { evidence: Box::new(Evidence::Order(evidence)) }
             }
-            (None, Some(Sample { sentence, .. })) => Verdict::Unknown {
-                why: format!("{sentence}, but unsupported operations may explain that"),
-            },
+            (None, Some(Sample { sentence, .. })) => Verdict::unknown(
+                Reason::Undecided,
+                format!("{sentence}, but unsupported operations may explain that"),
+            ),
             (None, None) => otherwise,
         };
         let (checker, claim) = (unsupported.checker.to_owned(), claim.to_owned());
-        let mut judgement = Judgement { checker, claim, verdict, figures };
-        unsupported.qualify(&mut judgement);
-        judgement
+        figures.extend(unsupported.figure());
+        Judgement { checker, claim, verdict: unsupported.verdict(verdict), figures }
     }
 
     fn evidence(&self, unsupported: &Unsupported<'_>) -> Option<OrderEvidence> {

@@ -6,7 +6,8 @@
 use super::Invariant;
 use checkers_core::history::pairing::Operation;
 use checkers_core::history::{EventType, History, Symbol, Value};
-use checkers_core::verdict::{Judgement, Verdict};
+use checkers_core::reason::Reason;
+use checkers_core::verdict::Verdict;
 use checkers_core::words::quoted;
 
 /// Functions of Jepsen and Maelstrom suites that neither change nor return the data.
@@ -109,27 +110,38 @@ impl<'a> Unsupported<'a> {
         })
     }
 
-    /// Names them in a judgement, which is no longer valid if one may have taken effect.
-    pub(super) fn qualify(&self, judgement: &mut Judgement) {
+    /// The verdict on the whole history, given that on the supported operations. It is neither
+    /// valid nor vacuous if another operation may have taken effect.
+    pub(super) fn verdict(&self, of_supported: Verdict) -> Verdict {
         if self.operations.is_empty() {
-            return;
+            return of_supported;
         }
         let named = self.describe();
         let (name, known) = (self.checker, self.supported.join(", "));
-        let reason = format!(
+        let advice = format!(
             "not checked: {named}; {name} supports {known}; pass --map-function FROM=TO for a \
              synonym, or --ignore-function NAME if it does not affect the invariant"
         );
-        match &mut judgement.verdict {
-            Verdict::Unknown { why } => why.push_str(&format!("; {reason}")),
-            Verdict::Valid if self.effective().next().is_some() => {
-                let why =
-                    format!("unsupported operations may have taken effect, and were {reason}");
-                judgement.verdict = Verdict::Unknown { why };
+        let may_matter = self.effective().next().is_some();
+        match of_supported {
+            Verdict::Unknown { mut reasons, why } => {
+                if may_matter {
+                    reasons.add(Reason::Undecided);
+                }
+                Verdict::Unknown { reasons, why: format!("{why}; {advice}") }
             }
-            Verdict::Valid | Verdict::Invalid { .. } => {}
+            Verdict::Valid if may_matter => {
+                let why =
+                    format!("unsupported operations may have taken effect, and were {advice}");
+                Verdict::unknown(Reason::Undecided, why)
+            }
+            Verdict::Valid | Verdict::Invalid { .. } => of_supported,
         }
-        judgement.figures.push(("not judged".to_owned(), named));
+    }
+
+    /// The figure that names them, if there are any.
+    pub(super) fn figure(&self) -> Option<(String, String)> {
+        (!self.operations.is_empty()).then(|| ("not judged".to_owned(), self.describe()))
     }
 
     /// Each function with how often it was invoked.

@@ -13,6 +13,7 @@ use super::members::Numbers;
 use super::shape::Item;
 use checkers_core::history::pairing::Operation;
 use checkers_core::history::{Event, EventType, History, Process, Symbol, Value};
+use checkers_core::reason::Reason;
 use checkers_core::verdict::Verdict;
 use checkers_core::words::quoted;
 use rustc_hash::FxHashMap;
@@ -169,7 +170,7 @@ impl<'h> Names<'h> {
 pub(super) struct Doubts {
     misfits: Vec<String>,
     more_misfits: u64,
-    reasons: Vec<String>,
+    others: Vec<(Reason, String)>,
 }
 
 impl Doubts {
@@ -186,13 +187,13 @@ impl Doubts {
     }
 
     /// Something that could not be judged.
-    pub(super) fn add(&mut self, reason: String) {
-        self.reasons.push(reason);
+    pub(super) fn add(&mut self, why: String) {
+        self.others.push((Reason::Undecided, why));
     }
 
     /// The history tests nothing.
     pub(super) fn vacuous(&mut self, why: &str) {
-        self.reasons.push(format!("vacuous: {why}"));
+        self.others.push((Reason::TooFewOperations, format!("vacuous: {why}")));
     }
 
     /// Valid, or unknown and why.
@@ -200,11 +201,8 @@ impl Doubts {
         if self.more_misfits > 0 {
             self.misfits.push(format!("{} more values could not be read", self.more_misfits));
         }
-        self.misfits.append(&mut self.reasons);
-        if self.misfits.is_empty() {
-            return Verdict::Valid;
-        }
-        Verdict::Unknown { why: self.misfits.join("; ") }
+        let misfits = self.misfits.into_iter().map(|why| (Reason::Undecided, why));
+        Verdict::unless(misfits.chain(self.others))
     }
 }
 
@@ -264,7 +262,7 @@ pub(super) mod tests {
         let counts = judgement.figures.iter().filter(|(name, _)| kinds.contains(&&**name));
         match &judgement.verdict {
             Verdict::Valid => "valid".to_owned(),
-            Verdict::Unknown { why } => format!("unknown: {why}"),
+            Verdict::Unknown { why, .. } => format!("unknown: {why}"),
             Verdict::Invalid { .. } => {
                 let words: Vec<String> = counts.map(|(kind, n)| format!("{kind} {n}")).collect();
                 words.join(", ")

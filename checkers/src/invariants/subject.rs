@@ -9,6 +9,7 @@ use super::shape::Item;
 use checkers_core::history::notes::Phase;
 use checkers_core::history::pairing::Operation;
 use checkers_core::history::{EventType, History, Symbol};
+use checkers_core::reason::Reason;
 use checkers_core::verdict::Verdict;
 use checkers_core::words::quoted;
 use rustc_hash::FxHashMap;
@@ -146,13 +147,16 @@ impl Misfits {
 
     /// What is left to say if nothing is wrong: `vacuous` says why nothing could be.
     pub(super) fn verdict(self, vacuous: Option<&str>) -> Verdict {
-        let why = match (self.first, vacuous) {
-            (Some(first), _) if self.count == 1 => first,
-            (Some(first), _) => format!("{first} ({} in all)", self.count),
-            (None, Some(why)) => format!("vacuous: {why}"),
-            (None, None) => return Verdict::Valid,
-        };
-        Verdict::Unknown { why }
+        match (self.first, vacuous) {
+            (Some(first), _) if self.count == 1 => Verdict::unknown(Reason::Undecided, first),
+            (Some(first), _) => {
+                Verdict::unknown(Reason::Undecided, format!("{first} ({} in all)", self.count))
+            }
+            (None, Some(why)) => {
+                Verdict::unknown(Reason::TooFewOperations, format!("vacuous: {why}"))
+            }
+            (None, None) => Verdict::Valid,
+        }
     }
 }
 

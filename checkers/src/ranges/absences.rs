@@ -9,6 +9,7 @@ use crate::consistency::OPS_SHOWN_MAX;
 use checkers_core::budget::Budget;
 use checkers_core::evidence_ops::evidence_at;
 use checkers_core::history::{EventType, History};
+use checkers_core::reason::Reason;
 use checkers_core::verdict::{Evidence, OrderEvidence, Verdict};
 use rustc_hash::FxHashMap;
 use serde_json::Value;
@@ -85,7 +86,7 @@ pub(super) fn search(
             (invocations, conflict) = read.forget_refutations();
         }
     }
-    Verdict::Unknown { why: "time limit exceeded while matching reads with deletes".to_owned() }
+    Verdict::unknown(Reason::Undecided, "time limit exceeded while matching reads with deletes")
 }
 
 /// The likeliest cause is the first one after all that the session has seen, because it constrains

@@ -72,7 +72,7 @@ fn check_key(
     };
     match &mut verdict {
         Verdict::Valid => {}
-        Verdict::Unknown { why } => why.insert_str(0, &format!("key {key}: ")),
+        Verdict::Unknown { why, .. } => why.insert_str(0, &format!("key {key}: ")),
         Verdict::Invalid { evidence } => {
             if let Evidence::Order(evidence) = &mut **evidence {
                 evidence.key = Some(key.to_string());

@@ -20,6 +20,7 @@ use checkers_core::evidence_ops::evidence_at;
 use checkers_core::history::pairing::Operation;
 use checkers_core::history::{Datum, EventType, History};
 use checkers_core::ranges::{BATCH, CHECKER, SCAN};
+use checkers_core::reason::Reason;
 use checkers_core::verdict::{Evidence, Judgement, OrderEvidence, VIOLATED_FIGURE, Verdict};
 use requests::Requests;
 use scanned::Absences;
@@ -82,7 +83,9 @@ pub fn check(
 ) -> Vec<Judgement> {
     let requests = match Requests::of(history) {
         Ok(requests) => RefCell::new(requests),
-        Err(error) => return vec![claims.judgement(Verdict::Unknown { why: error.to_string() })],
+        Err(error) => {
+            return vec![claims.judgement(Verdict::unknown(Reason::Undecided, error.to_string()))];
+        }
     };
     let prepared = with_budget(&|budget| {
         let Requests { keys, scans, .. } = &mut *requests.borrow_mut();
@@ -93,8 +96,9 @@ pub fn check(
                 false => Absences::All { bytes_max: budget.bytes_max },
             };
         let error = scanned::add_reads(keys, scans, absences).err();
-        claims
-            .judgement(error.map_or(Verdict::Valid, |it| Verdict::Unknown { why: it.to_string() }))
+        claims.judgement(
+            error.map_or(Verdict::Valid, |it| Verdict::unknown(Reason::Undecided, it.to_string())),
+        )
     });
     if prepared.verdict != Verdict::Valid {
         return vec![prepared];

@@ -206,7 +206,6 @@ impl Expectation {
         let healed_ns = Timeline::of(history).last_heal_ns();
         let last_success = history.events().iter().rfind(|event| event.kind == EventType::Ok);
         judgement
-            .with_reason(self.reason())
             .skipped_if(healed_ns.is_none(), "the run has no faults, or did not heal them all")
             .skipped_if(
                 probes.is_none() && last_success.map(|event| event.time_ns) < healed_ns,
@@ -274,7 +273,7 @@ impl Expectation {
     ) -> Verdict {
         let doubt = self.may_have_lost_setup.then_some(MAY_HAVE_LOST_SETUP).or(doubt);
         if let Some(advice) = doubt.or((!self.is_binding).then_some(MAY_BE_SLOW)) {
-            return Verdict::Unknown { why: format!("{sentence} ({advice})") };
+            return Verdict::unknown(self.reason(), format!("{sentence} ({advice})"));
         }
         let evidence = OrderEvidence::of(None, attempts, sentence);
         Verdict::Invalid { evidence: Box::new(Evidence::Order(evidence)) }

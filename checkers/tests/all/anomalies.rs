@@ -311,7 +311,7 @@ fn check(
                 }
             }
         }
-        Verdict::Unknown { why } => writeln!(text, "  {why}")?,
+        Verdict::Unknown { why, .. } => writeln!(text, "  {why}")?,
         Verdict::Invalid { evidence } => {
             let Evidence::Anomalies(evidence) = evidence.as_ref() else {
                 return Err("evidence of another kind".into());

@@ -212,7 +212,7 @@ fn in_elles_words(analysis: &Analysis) -> Answer {
     let ours: Anomalies = OURS.into_iter().collect();
     let valid = match &analysis.outcome {
         Outcome::Proved(_) | Outcome::NothingFound(_) => "true",
-        Outcome::Unknown(_) => "unknown",
+        Outcome::Unknown(..) => "unknown",
         Outcome::Broken => "false",
     };
     let mut answer =

@@ -220,8 +220,8 @@ fn every_promise_about_lists_is_decided_as_it_is_defined() {
                 check_table("", &table.table, Kind::ListAppend, &options, &Budget::default());
             let (said, told) = match &judged.verdict {
                 // Who depends on nobody, or does nothing, keeps every promise.
-                Verdict::Unknown { why } if why.contains("nothing") => ("valid", why.clone()),
-                Verdict::Unknown { why } => ("unknown", why.clone()),
+                Verdict::Unknown { why, .. } if why.contains("nothing") => ("valid", why.clone()),
+                Verdict::Unknown { why, .. } => ("unknown", why.clone()),
                 other => (other.word(), format!("{:?}", judged.figures)),
             };
             assert_eq!(said, expected, "{}: {told}\n{lines}", model.name());

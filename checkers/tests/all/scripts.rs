@@ -21,6 +21,7 @@
 use checkers::consistency::{self, Consistency};
 use checkers::invariants::{self, Invariant};
 use checkers::liveness;
+use checkers::reason::Reason;
 use checkers_core::budget::Budget;
 use checkers_core::history::notes::{FaultNote, Note, Phase};
 use checkers_core::history::{Datum, Event, EventType, History, Process, Value};
@@ -265,7 +266,7 @@ fn judgement(judgement: &Judgement) -> String {
     let mut text = String::new();
     match &judgement.verdict {
         Verdict::Valid => text.push_str("valid\n"),
-        Verdict::Unknown { why } => line!(text, "unknown: {why}"),
+        Verdict::Unknown { why, .. } => line!(text, "unknown: {why}"),
         Verdict::Invalid { evidence } => match &**evidence {
             Evidence::Order(evidence) => order(&mut text, evidence),
             Evidence::Silence(evidence) => silence(&mut text, evidence),
@@ -274,6 +275,9 @@ fn judgement(judgement: &Judgement) -> String {
     }
     for (name, figure) in judgement.figures.iter().filter(|(_, figure)| figure != "0") {
         line!(text, "  {name}: {figure}");
+    }
+    for reason in judgement.reasons().into_iter().filter(|it| *it != Reason::Undecided) {
+        line!(text, "  reason: {}", reason.code());
     }
     text
 }

@@ -74,7 +74,7 @@ fn a_spent_budget_is_unknown_and_says_how_far_it_got() {
         &Semantics::STRICT,
         &budget,
     );
-    let Verdict::Unknown { why } = &judgement.verdict else { panic!("{judgement:?}") };
+    let Verdict::Unknown { why, .. } = &judgement.verdict else { panic!("{judgement:?}") };
     assert!(why.starts_with("budget exceeded: 0 of 1 keys are linearizable"), "{why}");
     let again = checkers_linearizable::check(
         "",
@@ -98,6 +98,6 @@ fn a_raised_flag_is_unknown() {
         &Semantics::STRICT,
         &budget,
     );
-    let Verdict::Unknown { why } = judgement.verdict else { panic!("{judgement:?}") };
+    let Verdict::Unknown { why, .. } = judgement.verdict else { panic!("{judgement:?}") };
     assert!(why.starts_with("time limit exceeded"), "{why}");
 }

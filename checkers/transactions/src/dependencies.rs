@@ -19,9 +19,10 @@ use super::report::{self, Analysis, Outcome, Silence};
 use super::table::Table;
 use super::{kinds, prove};
 use checkers_core::budget::Budget;
+use checkers_core::reason::Reason;
 
 /// Why a history is vacuous whose transactions have nothing to do with each other.
-pub const NO_DEPENDENCIES: &str = "no transaction depends on another, so there is nothing to check";
+const NO_DEPENDENCIES: &str = "no transaction depends on another, so there is nothing to check";
 
 /// What was inferred from a history.
 #[derive(Debug)]
@@ -48,7 +49,7 @@ pub(super) struct Searched {
     /// Whether no transaction depends on another one.
     pub(super) empty: bool,
     /// Why it says nothing that no prohibited anomaly was found, if there is a reason.
-    pub(super) undecided: Option<String>,
+    pub(super) undecided: Option<(Reason, String)>,
 }
 
 impl<'a> Dependencies<'a> {
@@ -110,18 +111,19 @@ impl<'a> Dependencies<'a> {
         let in_turn = self.orders.strongest() == Some(Dep::Realtime) && report::in_turn(self.table);
         let empty = !in_turn && !report::connected(&self.graph);
         let undecided = if let Some(why) = &self.unjudged {
-            Some(why.clone())
+            Some((Reason::Undecided, why.clone()))
         } else if empty {
-            Some(NO_DEPENDENCIES.to_owned())
+            Some((Reason::TooFewOperations, NO_DEPENDENCIES.to_owned()))
         } else if stopped {
-            Some("time limit exceeded during the cycle search".to_owned())
+            Some((Reason::CheckTimedOut, "time limit exceeded during the cycle search".to_owned()))
         } else {
             found.unfinished.iter().max().map(|size| {
-                format!(
+                let why = format!(
                     "the cycle search reached its step limit in {} components, the largest with \
                      {size} transactions",
                     found.unfinished.len()
-                )
+                );
+                (Reason::Undecided, why)
             })
         };
         let reported = report::reported(anomalies, prohibited);
@@ -139,8 +141,8 @@ impl<'a> Dependencies<'a> {
             self.search(reasons, options, budget);
         let outcome = if !reported.is_empty() {
             Outcome::Broken
-        } else if let Some(why) = undecided {
-            Outcome::Unknown(why)
+        } else if let Some((reason, why)) = undecided {
+            Outcome::Unknown(reason, why)
         } else {
             self.silence(options)
         };

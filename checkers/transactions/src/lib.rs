@@ -49,13 +49,13 @@ pub mod weak;
 
 pub use collect::{Kind, Misfit};
 #[doc(hidden)]
-pub use dependencies::NO_DEPENDENCIES;
 pub use options::{Options, Sources};
 pub use read::{ReadError, Reading, read};
 pub use table::{Doubt, LeftOut, Table};
 
 use checkers_core::budget::Budget;
 use checkers_core::history::History;
+use checkers_core::reason::Reason;
 use checkers_core::verdict::{AnomalyEvidence, Evidence, Judgement, Verdict};
 use dependencies::Dependencies;
 use finding::{Inferred, Reasons};
@@ -82,7 +82,9 @@ pub fn check(
 ) -> Judgement {
     match collect::table(history, kind) {
         Ok(table) => check_table(claim, &table, kind, options, budget),
-        Err(misfit) => judgement(claim, Verdict::Unknown { why: misfit.to_string() }, Vec::new()),
+        Err(misfit) => {
+            judgement(claim, Verdict::unknown(Reason::Undecided, misfit.to_string()), Vec::new())
+        }
     }
 }
 
@@ -160,13 +162,14 @@ fn with_what_was_left_out(table: &Table, mut judgement: Judgement) -> Judgement 
             .figures
             .push(("left out, for they are no transactions".to_owned(), left_out.join(", ")));
     }
-    let why = match table.doubt() {
+    let verdict = match table.doubt() {
         _ if matches!(judgement.verdict, Verdict::Invalid { .. }) => return judgement,
         None if !table.txns().any(|(id, txn)| txn.is_ok() && !table.mops(id).is_empty()) => {
-            "no transaction was acknowledged, so nothing was tested".to_owned()
+            let why = "no transaction was acknowledged, so nothing was tested";
+            Verdict::unknown(Reason::TooFewOperations, why)
         }
         None if !has_effective_write(table) => {
-            checkers_core::history::activity::NO_WRITE.to_owned()
+            Verdict::unknown(Reason::TooFewOperations, checkers_core::history::activity::NO_WRITE)
         }
         _ if judgement.verdict != Verdict::Valid => return judgement,
         Some(Doubt { txn, misfit, count }) => {
@@ -175,12 +178,13 @@ fn with_what_was_left_out(table: &Table, mut judgement: Judgement) -> Judgement 
                 more => format!("; likewise for {more} more transactions"),
             };
             let txn = explain::name(table, *txn);
-            format!("{txn} was {misfit}: its effects are indeterminate{more}")
+            let why = format!("{txn} was {misfit}: its effects are indeterminate{more}");
+            Verdict::unknown(Reason::Undecided, why)
         }
         None => return judgement,
     };
     judgement.figures.retain(|(name, _)| name != PROVED && name != NOT_PROVED);
-    Judgement { verdict: Verdict::Unknown { why }, ..judgement }
+    Judgement { verdict, ..judgement }
 }
 
 /// Whether a write was acknowledged, or a read returned something that only a write can explain.

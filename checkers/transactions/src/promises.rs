@@ -27,6 +27,7 @@ use super::table::Table;
 use super::weak::{self, Rule};
 use super::{Kind, NOT_PROVED, PROVED, explain, judgement, kinds, own_writes};
 use checkers_core::budget::Budget;
+use checkers_core::reason::Reason;
 use checkers_core::verdict::{AnomalyEvidence, Evidence, Judgement, Verdict};
 
 /// A history, and what was inferred from it: once, when it is first needed, for all promises that
@@ -284,7 +285,7 @@ fn by_order(
     }
     if let Some(why) = unknown {
         judgement.figures.retain(|(name, _)| name != NOT_PROVED);
-        return Judgement { verdict: Verdict::Unknown { why }, ..judgement };
+        return Judgement { verdict: Verdict::unknown(Reason::Undecided, why), ..judgement };
     }
     if !kept.is_empty() && options.models.without(lattice::contained(kept)).is_empty() {
         judgement.figures.retain(|(name, _)| name != NOT_PROVED);
@@ -415,7 +416,7 @@ pub(super) fn by_anomalies(
             figure(NOT_PROVED, why);
             Verdict::Valid
         }
-        Outcome::Unknown(why) => Verdict::Unknown { why },
+        Outcome::Unknown(reason, why) => Verdict::unknown(reason, why),
         Outcome::Broken => {
             let types = reported.iter().map(|anomaly| anomaly.name().to_owned()).collect();
             let findings: Vec<Finding> =

@@ -14,6 +14,7 @@ use super::graph::{Dep, Graph};
 use super::lattice::{self, Anomalies, Boundary, Model, Models};
 use super::options::Options;
 use super::table::Table;
+use checkers_core::reason::Reason;
 
 /// So many reasons are told; the others are counted.
 const REASONS_MAX: usize = 3;
@@ -27,7 +28,7 @@ pub enum Outcome {
     /// Nothing speaks against it; why that is no proof.
     NothingFound(String),
     /// It cannot be judged, and why.
-    Unknown(String),
+    Unknown(Reason, String),
     /// It was broken.
     Broken,
 }
@@ -94,11 +95,14 @@ impl Silence<'_> {
             ));
         }
         if let Some(model) = asked.iter().find(|model| !lattice::is_judged(*model)) {
-            return Outcome::Unknown(format!(
-                "no checked anomaly decides whether {} holds, and no order that proves it was \
+            return Outcome::Unknown(
+                Reason::Undecided,
+                format!(
+                    "no checked anomaly decides whether {} holds, and no order that proves it was \
                  found",
-                model.name()
-            ));
+                    model.name()
+                ),
+            );
         }
         if gaps.is_empty() && !asked.is_empty() && asked.iter().all(cycles_are_all) {
             return Outcome::Proved(
@@ -266,7 +270,7 @@ mod tests {
     fn a_model_that_no_anomaly_speaks_of_is_never_called_valid_without_proof() {
         for model in [Model::Causal, Model::Linearizable, Model::MonotonicReads] {
             let outcome = silence(model, &[], Err("T3 read 5".to_owned()));
-            assert!(matches!(outcome, Outcome::Unknown(_)), "{}: {outcome:?}", model.name());
+            assert!(matches!(outcome, Outcome::Unknown(..)), "{}: {outcome:?}", model.name());
         }
     }
 

@@ -44,7 +44,7 @@ fn judged_by(kind: Kind, models: &[Model], table: &Table) -> (&'static str, Stri
             ("valid", judgement.figures.iter().find(sure).map_or("", |(name, _)| name).to_owned())
         }
         Verdict::Invalid { .. } => ("invalid", String::new()),
-        Verdict::Unknown { why } => ("unknown", why),
+        Verdict::Unknown { why, .. } => ("unknown", why),
     }
 }
 

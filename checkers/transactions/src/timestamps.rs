@@ -24,6 +24,7 @@ use super::options::Options;
 use super::table::{KeyId, Mop, Stored, Table, Timestamps, TxnId};
 use checkers_core::budget::Budget;
 use checkers_core::nearly_sorted::NearlySorted;
+use checkers_core::reason::Reason::Undecided;
 use checkers_core::verdict::{AnomalyEvidence, Evidence, Judgement, Verdict};
 use rustc_hash::FxHashMap;
 
@@ -84,12 +85,12 @@ pub fn asked(table: &Table, kind: Kind, options: &Options) -> Option<Isolation> 
 pub fn check(claim: &str, table: &Table, isolation: Isolation, budget: &Budget<'_>) -> Judgement {
     let mut figures = vec![("transactions".to_owned(), table.counts().all().to_string())];
     let verdict = match Replay::new(table, isolation).run(budget) {
-        Err(why) => Verdict::Unknown { why },
+        Err(why) => Verdict::unknown(Undecided, why),
         Ok(replay) if !replay.findings.is_empty() => {
             let evidence = Evidence::Anomalies(evidence(table, &replay.findings, isolation));
             Verdict::Invalid { evidence: Box::new(evidence) }
         }
-        Ok(Replay { undecided: Some(why), .. }) => Verdict::Unknown { why },
+        Ok(Replay { undecided: Some(why), .. }) => Verdict::unknown(Undecided, why),
         Ok(_) => {
             let how = "timestamp order explains every read";
             figures.push(("proved".to_owned(), how.to_owned()));
@@ -465,7 +466,7 @@ mod tests {
         table.timestamps = stamps.map(|(start, commit)| Timestamps { start, commit }).collect();
         match check("", &table, isolation, &Budget::default()).verdict {
             Verdict::Valid => "valid".to_owned(),
-            Verdict::Unknown { why } => format!("unknown: {why}"),
+            Verdict::Unknown { why, .. } => format!("unknown: {why}"),
             Verdict::Invalid { evidence } => match *evidence {
                 Evidence::Anomalies(evidence) => {
                     assert!(!evidence.not.is_empty() && !evidence.ops.is_empty());

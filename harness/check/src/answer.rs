@@ -3,6 +3,7 @@
 
 use checkers_core::history::History;
 use checkers_core::history::import::Format;
+use checkers_core::reason::Reason;
 use checkers_core::verdict::Verdict;
 use harness_run::verdict::judge::HistoryVerdict;
 
@@ -49,10 +50,10 @@ impl Answer {
     }
 }
 
-/// Makes the valid verdict of a single checker `unknown`, if there is a reason.
-pub(super) fn doubt(judged: &mut HistoryVerdict, why: Option<impl Into<String>>) {
+/// Makes the valid verdict of a single checker `unknown`, if there is a doubt.
+pub(super) fn doubt(judged: &mut HistoryVerdict, reason: Reason, why: Option<impl Into<String>>) {
     if let (Verdict::Valid, Some(why)) = (&judged.verdict, why) {
-        judged.verdict = Verdict::Unknown { why: why.into() };
+        judged.verdict = Verdict::unknown(reason, why);
         judged.judgements[0].verdict = judged.verdict.clone();
     }
 }

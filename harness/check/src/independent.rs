@@ -9,7 +9,7 @@ use checkers_core::ranges::{BATCH, SCAN};
 use checkers_core::stats::stats;
 use checkers_core::verdict::Verdict;
 use checkers_core::words::quoted;
-use checkers_transactions::NO_DEPENDENCIES;
+
 use harness_config::exit::Failure;
 use std::collections::BTreeMap;
 
@@ -44,7 +44,8 @@ pub(super) fn judge_each_key(
         part.history.replace_events(&[], whole, &indices);
         match check(&mut part).map(|answer| (answer.verdict.verdict.clone(), answer)) {
             Ok((Verdict::Valid, answer)) => valid = valid.or(Some(answer)),
-            Ok((verdict, _)) if is_vacuous(&verdict) => {}
+            // Such a key says nothing about the others.
+            Ok((verdict, _)) if verdict.is_vacuous() => {}
             Ok((Verdict::Unknown { .. }, _)) => undecided = undecided.or(Some(key)),
             Ok((Verdict::Invalid { .. }, _)) | Err(_) => {
                 decisive = Some(key);
@@ -72,11 +73,6 @@ pub(super) fn judge_each_key(
     };
     answer.verdict.stats = stats(whole);
     Ok(answer)
-}
-
-/// Such a key says nothing about the others.
-pub(super) fn is_vacuous(verdict: &Verdict) -> bool {
-    matches!(verdict, Verdict::Unknown { why } if why.starts_with("vacuous") || why == NO_DEPENDENCIES)
 }
 
 pub(super) fn note_on_decisive_key(key: &str) -> String {

@@ -7,6 +7,7 @@ use super::{initial, needs, nil_reads, objects};
 use checkers::invariants::{Invariant, Options};
 use checkers_core::history::jsonl::Reading;
 use checkers_core::history::{EventType, History, Value, pairing};
+use checkers_core::reason::Reason;
 use checkers_core::vacuity;
 use checkers_core::verdict::Verdict;
 use checkers_linearizable::{Object, Observed, Semantics};
@@ -41,7 +42,7 @@ pub(super) fn judge(
         (notes_of_check, judged) = judge(&reading.history)?;
     }
     let history = &reading.history;
-    doubt(&mut judged, history.assumptions.doubt());
+    doubt(&mut judged, Reason::Undecided, history.assumptions.doubt());
     let vanished = |index| {
         format!(
             "line {}: the last read of a written key failed because the key does not exist; if \
@@ -49,8 +50,9 @@ pub(super) fn judge(
             reading.line(index)
         )
     };
-    doubt(&mut judged, vacuity::untested(history).or_else(|| history.vanished_key().map(vanished)));
-    doubt(&mut judged, unobserved(invariant, history));
+    doubt(&mut judged, Reason::TooFewOperations, vacuity::untested(history));
+    doubt(&mut judged, Reason::Undecided, history.vanished_key().map(vanished));
+    doubt(&mut judged, Reason::TooFewOperations, unobserved(invariant, history));
     notes.append(&mut notes_of_check);
     notes.extend(nil_reads::note_on_collections(invariant, history));
     let last_note = assumption(invariant, options, &judged).map(str::to_owned);

@@ -8,6 +8,7 @@ use checkers_core::history::import::Format;
 use checkers_core::history::jsonl::Reading;
 use checkers_core::history::{History, NilAnswer};
 use checkers_core::provenance;
+use checkers_core::reason::Reason;
 use checkers_core::verdict::{Evidence, Verdict};
 use checkers_linearizable::{Observed, Unfit};
 use harness_config::exit::Failure;
@@ -61,9 +62,13 @@ pub(super) fn judge(
             Some(Unfit::Nothing) | None => {}
         }
     }
-    doubt(&mut verdict, history.assumptions.doubt());
+    doubt(&mut verdict, Reason::Undecided, history.assumptions.doubt());
     let is_consistent = verdict.verdict == Verdict::Valid;
-    doubt(&mut verdict, Observed::of(history, question.object, &question.semantics).why_vacuous());
+    doubt(
+        &mut verdict,
+        Reason::TooFewOperations,
+        Observed::of(history, question.object, &question.semantics).why_vacuous(),
+    );
     let mut answer = Answer::new(input, notes, verdict);
     if args.linearization && answer.verdict.verdict == Verdict::Valid {
         match linearize(history, question, spend) {

@@ -16,6 +16,7 @@ use super::{
 };
 use checkers_core::history::import::Format;
 use checkers_core::history::jsonl::Reading;
+use checkers_core::reason::Reason;
 use checkers_core::verdict::Verdict;
 use harness_case::cli::functions::EventOrder;
 use harness_config::exit::Failure;
@@ -111,6 +112,6 @@ fn check(
         Model::Workload(workload, claim) => Ok(workloads::judge(task, workload, claim, reading)),
         Model::Program(_) => programs.judge(task, reading),
     }?;
-    doubt(&mut answer.verdict, reading.history.assumptions.doubt());
+    doubt(&mut answer.verdict, Reason::Undecided, reading.history.assumptions.doubt());
     Ok(Answer { format: Some(format), ..answer })
 }

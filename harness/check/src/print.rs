@@ -2,7 +2,7 @@
 
 use super::answer::{Answer, KeyOrder};
 use checkers_core::history::{History, Value, pairing};
-use checkers_core::reason::Reason;
+
 use checkers_core::verdict::{Evidence, Judgement, Verdict};
 use checkers_linearizable::order::Linearization;
 use harness_case::cli::check::CheckArgs;
@@ -64,7 +64,7 @@ pub(super) fn one_stream(args: &CheckArgs, answer: &Answer) {
     let verdict = &answer.verdict.verdict;
     let (key, why) = match verdict {
         Verdict::Valid => (None, None),
-        Verdict::Unknown { why } => (None, Some(why.as_str())),
+        Verdict::Unknown { why, .. } => (None, Some(why.as_str())),
         Verdict::Invalid { evidence } => (key(evidence), Some(evidence.sentence())),
     };
     if args.json {
@@ -85,7 +85,9 @@ pub(super) fn one_stream(args: &CheckArgs, answer: &Answer) {
     say(&format!("{input}: {word}{after}{at}{why}{notes}"));
     if let Verdict::Unknown { .. } = verdict {
         // Standard output has one line for each stream.
-        harness_config::terminal::output::tell(remedies::describe([Reason::Undecided]).trim_end());
+        harness_config::terminal::output::tell(
+            remedies::describe(verdict.reasons().to_vec()).trim_end(),
+        );
     }
 }
 
@@ -129,7 +131,7 @@ fn table(answers: &[&Answer]) -> String {
         .map(|Answer { input, notes, verdict, last_note, .. }| {
             let why = match &verdict.verdict {
                 Verdict::Valid => String::new(),
-                Verdict::Unknown { why } => harmless_sentence(why),
+                Verdict::Unknown { why, .. } => harmless_sentence(why),
                 Verdict::Invalid { evidence } => harmless_sentence(evidence.sentence()),
             };
             let notes = notes.iter().chain(last_note);

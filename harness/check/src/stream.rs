@@ -12,6 +12,7 @@ use checkers_core::history::import::{Events, Format};
 use checkers_core::history::independent::asks_for_a_key;
 use checkers_core::history::jsonl::Reading;
 use checkers_core::history::{EventType, History, NilAnswer, Value};
+use checkers_core::reason::Reason;
 use checkers_core::stats::Stats;
 use checkers_core::verdict::{Evidence, OrderEvidence, Verdict};
 use checkers_linearizable::{Ending, Live, Object, Observed, Violation};
@@ -91,28 +92,28 @@ pub(super) fn judge(
             refuse_beside_value(&events.assumptions(), &fields.policy, &file)?;
             refuse_time_in_input(&events.assumptions(), &file)?;
             let damage = None;
-            return Ok(answer(input, format, damage, Ending::Invalid(violation), count));
+            return Ok(answer(input, format, damage, Ending::Invalid(violation), None, count));
         }
     }
     needs::invocations_by_remarks(needs::of_object(question), &events.remarks(), &file, 1)?;
     let damage = events.torn().map(|torn| torn.to_string());
-    let doubt = events.assumptions().doubt().or(activity.why_vacuous()).or(observed.why_vacuous());
-    let ending = match (live.finish(), doubt) {
-        (Ending::Valid, Some(why)) => Ending::Unknown(why.to_owned()),
-        (ending, _) => ending,
-    };
+    let why_vacuous = activity.why_vacuous().or(observed.why_vacuous());
+    let doubt = events.assumptions().doubt().map(|why| (Reason::Undecided, why));
+    let doubt = doubt.or(why_vacuous.map(|why| (Reason::TooFewOperations, why)));
+    let ending = live.finish();
     if matches!(ending, Ending::Invalid(_)) {
         refuse_completed_values(input, completions.as_ref())?;
         refuse_time_in_input(&events.assumptions(), &file)?;
     }
     unchecked_result.map_or(Ok(()), refuse)?;
     refuse_beside_value(&events.assumptions(), &fields.policy, &file)?;
-    let last_note = (silent_reads > 0 && matches!(ending, Ending::Valid)).then(|| {
-        format!(
-            "nil reads were unconstrained ({silent_reads} in all); --nil-read found checks them"
-        )
-    });
-    let mut answer = answer(input, format, damage, ending, count);
+    let last_note =
+        (silent_reads > 0 && matches!(ending, Ending::Valid) && doubt.is_none()).then(|| {
+            format!(
+                "nil reads were unconstrained ({silent_reads} in all); --nil-read found checks them"
+            )
+        });
+    let mut answer = answer(input, format, damage, ending, doubt, count);
     if let Some(mut history) = kept.filter(|_| answer.verdict.verdict == Verdict::Valid) {
         (history.symbols, history.assumptions) = (events.symbols().clone(), events.assumptions());
         let task = Task { request, input, file: &file, began: Instant::now() };
@@ -138,12 +139,15 @@ fn answer(
     format: Format,
     damage: Option<String>,
     ending: Ending,
+    doubt: Option<(Reason, &str)>,
     events: usize,
 ) -> Answer {
     let mut certain_at = None;
     let verdict = match ending {
-        Ending::Valid => Verdict::Valid,
-        Ending::Unknown(why) => Verdict::Unknown { why },
+        Ending::Valid => {
+            doubt.map_or(Verdict::Valid, |(reason, why)| Verdict::unknown(reason, why))
+        }
+        Ending::Unknown(why) => Verdict::unknown(Reason::Undecided, why),
         Ending::Invalid(Violation { index, key, sentence }) => {
             certain_at = Some(index);
             // The operations are gone: only what contradicts what is still known.

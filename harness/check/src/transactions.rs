@@ -8,6 +8,7 @@ use checkers::final_state::count_lost_in_table;
 use checkers_core::history::History;
 use checkers_core::history::import::Format;
 use checkers_core::history::jsonl::Reading;
+use checkers_core::reason::Reason;
 use checkers_core::stats::stats;
 use checkers_core::verdict::{Judgement, Verdict};
 use checkers_linearizable::multi_register::{
@@ -124,7 +125,7 @@ fn judge_tables(
         },
         || tables.iter().map(|(_, table)| count_lost_in_table(table)).sum(),
     );
-    let is_vacuous = |it: &HistoryVerdict| independent::is_vacuous(&it.verdict);
+    let is_vacuous = |it: &HistoryVerdict| it.verdict.is_vacuous();
     let mut all = Vec::from_iter(tested.iter().map(|(key, _)| *key).zip(all));
     if !all.iter().all(|(_, it)| is_vacuous(it)) {
         all.retain(|(_, it)| !is_vacuous(it));
@@ -141,7 +142,11 @@ fn judge_tables(
         figures.retain(|(_, text)| text.parse::<u64>().is_err());
         figures.push(("independent keys".to_owned(), tables.len().to_string()));
     }
-    doubt(&mut verdict, (!tables.iter().any(|it| has_acknowledged_read(&it.1))).then_some(NO_READ));
+    doubt(
+        &mut verdict,
+        Reason::TooFewOperations,
+        (!tables.iter().any(|it| has_acknowledged_read(&it.1))).then_some(NO_READ),
+    );
     notes.extend(lost_writes::report(lost, &mut verdict));
     let may_lack_fields = tables.iter().any(|(_, it)| it.may_lack_fields() && !it.is_empty());
     Answer { may_lack_fields, ..Answer::new(task.input, notes, verdict) }
@@ -161,12 +166,12 @@ fn judge_with_deletes(task: &Task<'_>, asked: &TxnQuestion, history: &History) -
     let judgement = Judgement {
         checker: "rw-register".to_owned(),
         claim: format!("{} claims {} transactions", task.input, asked.promise),
-        verdict: Verdict::Unknown { why: why.to_owned() },
+        verdict: Verdict::unknown(Reason::Undecided, why.to_owned()),
         figures: Vec::new(),
     };
     let mut verdict = merged(vec![judgement], stats(history));
     decide_by_search(history, asked, task.spend(history.len()), &mut verdict);
-    doubt(&mut verdict, (!has_reads(history)).then_some(NO_READ));
+    doubt(&mut verdict, Reason::TooFewOperations, (!has_reads(history)).then_some(NO_READ));
     Answer::new(task.input, Vec::new(), verdict)
 }
 

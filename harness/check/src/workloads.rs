@@ -4,6 +4,7 @@ use super::answer::{Answer, doubt};
 use super::task::Task;
 use checkers::ranges::has_observed_write;
 use checkers_core::history::jsonl::Reading;
+use checkers_core::reason::Reason;
 use checkers_core::stats::stats;
 use checkers_core::verdict::{Judgement, Verdict};
 use harness_run::verdict::judge::{judge_workload, merged};
@@ -30,12 +31,12 @@ pub(super) fn judge(
             needed >> 20
         );
         let (checker, claim) = (workload.name.to_owned(), format!("{} claims {claim}", task.input));
-        let verdict = Verdict::Unknown { why };
+        let verdict = Verdict::unknown(Reason::Undecided, why);
         let judgement = Judgement { checker, claim, verdict, figures: Vec::new() };
         return Answer::new(task.input, Vec::new(), merged(vec![judgement], stats(history)));
     }
     let mut judged = judge_workload(task.input, history, (workload, claim), spend);
     let is_unobserved = has_scans && !has_observed_write(history);
-    doubt(&mut judged, is_unobserved.then_some(NO_READ));
+    doubt(&mut judged, Reason::TooFewOperations, is_unobserved.then_some(NO_READ));
     Answer::new(task.input, Vec::new(), judged)
 }

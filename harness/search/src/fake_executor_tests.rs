@@ -128,9 +128,9 @@ fn the_search_goes_on_while_two_outages_await_their_confirmation() {
             _ => |_| true,
         });
         if !is_confirmation && [10, 100].contains(&number) {
-            let verdict = Verdict::Unknown { why: "it is down".to_owned() };
+            let verdict = Verdict::unknown(Reason::NotRecovered, "it is down");
             let down = Judgement { verdict, ..LOSS.judgements[0].clone() };
-            observed.judgements = vec![down.with_reason(Reason::NotRecovered)];
+            observed.judgements = vec![down];
         }
         observed
     };

@@ -119,7 +119,7 @@ fn catch_panic(name: &str, claim: &str, check: impl FnOnce() -> Judgement) -> Ju
     catch_unwind(AssertUnwindSafe(check)).unwrap_or_else(|panic| {
         let text = targets_core::threads::panic_message(&*panic).unwrap_or("no message");
         let why = format!("the checker {name} panicked: {}", quoted(text, MESSAGE_CHARS_MAX));
-        result(name, claim, Verdict::Unknown { why }).with_reason(Reason::TestPanicked)
+        result(name, claim, Verdict::unknown(Reason::TestPanicked, why))
     })
 }
 

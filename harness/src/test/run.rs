@@ -96,7 +96,7 @@ impl fmt::Display for TestRun {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match &self.verdict {
             Verdict::Valid => write!(f, "valid"),
-            Verdict::Unknown { why } => write!(f, "unknown: {why}"),
+            Verdict::Unknown { why, .. } => write!(f, "unknown: {why}"),
             Verdict::Invalid { evidence } => write!(f, "invalid: {}", evidence.sentence()),
         }?;
         write!(f, "\nseed: {}\nreport: {}", self.case.seed.0, self.report().display())

@@ -201,3 +201,34 @@ fn jepsens_flags_take_jepsens_values() {
     assert_command(&[], "hunt raft --concurrency 2n", 64, "--node-count");
     assert_command(&[], "hunt raft --concurrency 400n --node-count 3", 64, "1200");
 }
+
+#[test]
+fn a_key_is_left_out_only_if_nothing_has_tested_it() {
+    let operation = |key: u32, f: &str, argument: &str, result: &str| {
+        let event = |kind, value| {
+            format!("{{:process 0 :type :{kind} :f :{f} :topic {key} :value {value}}}\n")
+        };
+        event("invoke", argument) + &event("ok", result)
+    };
+    let unread = operation(10, "broadcast", "3", "3")
+        + &operation(10, "read", "nil", "[3]")
+        + &operation(20, "broadcast", "4", "4");
+    let check = "check h --model broadcast --key-field topic";
+    assert_command(&[("h", &unread)], check, 0, "VALID");
+    let polled = unread + &operation(20, "peek", "nil", "[]");
+    assert_command(&[("h", &polled)], check, 2, "not checked");
+    assert_command(&[("h", &polled)], &format!("{check} --map-function peek=read"), 1, "INVALID");
+}
+
+#[test]
+fn a_history_that_tests_nothing_has_one_reason_under_every_model() {
+    for (model, operation) in [
+        ("cas-register", "fail|write|1|1"),
+        ("cas-register --stream", "fail|write|1|1"),
+        ("set-full", "fail|add|1|1"),
+        ("broadcast", "fail|broadcast|1|1"),
+        ("list-append", "fail|txn|[[:append 1 1]]|[[:append 1 1]]"),
+    ] {
+        assert_check(operation, model, 2, "too-few-operations");
+    }
+}

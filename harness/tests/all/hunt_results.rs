@@ -199,8 +199,7 @@ fn a_journal_in_the_released_format_merges_and_resumes() {
         "harness_panicked",
         "words",
     ];
-    let finding =
-        Value::from_iter(fields.map(|it| (it, first["findings"][0][it].clone())));
+    let finding = Value::from_iter(fields.map(|it| (it, first["findings"][0][it].clone())));
     let lines = [
         json!({
             "line": "began", "format": 1, "version": "0.1.0", "build": "old", "target": "raft",

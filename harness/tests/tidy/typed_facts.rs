@@ -13,11 +13,8 @@ const READERS: &[&str] = &[
     "harness/run/src/trial/",
 ];
 
-const ADAPTER: &[&str] = &[
-    "checkers/core/src/history/model/adapter/",
-    "checkers/core/src/history/notes.rs",
-    "checkers/core/src/compat/",
-];
+const ADAPTER: &[&str] =
+    &["checkers/core/src/history/model/adapter/", "checkers/core/src/history/notes.rs"];
 
 const DECODING: &[&str] = &[
     "Note::from_event",

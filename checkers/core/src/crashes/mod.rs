@@ -4,7 +4,7 @@
 mod incidents;
 mod rules;
 
-pub use crate::compat::messages::is_clean_exit;
+pub use crate::history::model::adapter::uncoded::is_clean_exit;
 pub use crate::history::model::adapter::{
     CONTACT_LOST, KILLED_AGAIN, KILLED_BY_PROBE, LOG_GAP_NOTE, LOG_MATCH_NOTE, RESTART_FAILED,
 };
@@ -109,11 +109,9 @@ struct Finding {
 pub fn check(target: &str, history: &History, disk_faults: &[DiskFault]) -> Judgement {
     let incidents = incidents(history, disk_faults);
     let findings = findings(history, &incidents, disk_faults);
-    let (verdict, reason) = match (evidence(history, &findings), doubt(history.model(), &incidents))
-    {
-        (Some(it), _) => (Verdict::Invalid { evidence: Box::new(Evidence::Order(it)) }, None),
-        (None, Some((reason, why))) => (Verdict::Unknown { why }, Some(reason)),
-        (None, None) => (Verdict::Valid, None),
+    let verdict = match evidence(history, &findings) {
+        Some(evidence) => Verdict::Invalid { evidence: Box::new(Evidence::Order(evidence)) },
+        None => Verdict::unless(doubt(history.model(), &incidents)),
     };
     let stops = incidents.iter().filter(|it| it.has_faulty_disk && it.ruling < Ruling::Warning);
     let figures = vec![
@@ -121,7 +119,7 @@ pub fn check(target: &str, history: &History, disk_faults: &[DiskFault]) -> Judg
         ("stops under disk faults".to_owned(), stops.count().to_string()),
     ];
     let (checker, claim) = ("crashes".to_owned(), format!("the nodes of {target} do not crash"));
-    reason.into_iter().fold(Judgement { checker, claim, verdict, figures }, Judgement::with_reason)
+    Judgement { checker, claim, verdict, figures }
 }
 
 /// The evidence of each crash by itself. That of [`check`] has only the first few.

@@ -181,7 +181,7 @@ pub fn check(claim: &str, history: &History, _: &Budget<'_>) -> Judgement {
         verdict,
         figures,
     };
-    let unknown = |reason, why| judgement(Verdict::Unknown { why }, Vec::new()).with_reason(reason);
+    let unknown = |reason, why: String| judgement(Verdict::unknown(reason, why), Vec::new());
     let Some((index, listing)) = Listing::all_in(history).last() else {
         return unknown(
             Reason::IncompleteRun,

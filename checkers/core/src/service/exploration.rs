@@ -279,28 +279,34 @@ pub fn check(target: &str, history: &History) -> Vec<Judgement> {
                 (None, Some(why))
                     if new.is_short() || new.count == 0 && result.was_hit.is_none() =>
                 {
-                    Verdict::Unknown { why: format!("an effect is missing, but {why}") }
+                    Verdict::unknown(
+                        Reason::CommandFailed,
+                        format!("an effect is missing, but {why}"),
+                    )
                 }
                 (None, _) => Verdict::Valid,
             },
-            Err(why) => Verdict::Unknown { why: format!("the effects could not be listed: {why}") },
+            Err(why) => Verdict::unknown(
+                Reason::CommandFailed,
+                format!("the effects could not be listed: {why}"),
+            ),
         };
-        judgement(effects::CHECKER, claim, verdict).with_reason(Reason::CommandFailed)
+        judgement(effects::CHECKER, claim, verdict)
     });
     let recovery = result.recovery.or(result.is_hang_forbidden.then_some(Recovery::Passed));
     let of_recovery = recovery.filter(|_| result.was_hit.is_some()).map(|recovery| {
         let text = "the command did not pass again after the fault was healed";
         let verdict = match (recovery, result.recover_within_ms) {
             (Recovery::Passed, _) if result.is_hang_forbidden => {
-                Verdict::Unknown { why: STILL_HUNG.to_owned() }
+                Verdict::unknown(Reason::NotRecovered, STILL_HUNG)
             }
             (Recovery::Passed, _) => Verdict::Valid,
             (Recovery::Stuck, Some(ms)) if result.was_hit == Some(true) => {
                 invalid(format!("{text}, although it was repeated for {} s", ms / 1000))
             }
-            _ => Verdict::Unknown { why: text.to_owned() },
+            _ => Verdict::unknown(Reason::NotRecovered, text),
         };
-        judgement("recovery", "recovers after a fault", verdict).with_reason(Reason::NotRecovered)
+        judgement("recovery", "recovers after a fault", verdict)
     });
     of_effects.into_iter().chain(of_recovery).collect()
 }

@@ -88,19 +88,19 @@ pub fn check(claim: &str, history: &History, _: &Budget<'_>) -> Judgement {
         end => end,
     };
     let lacks_faults = run.has_fault_steps && history.model().faults.is_empty();
-    let unknown = |reason, why| (Verdict::Unknown { why }, reason);
-    let (verdict, reason) = match (&end, &run.failed_step) {
-        (CommandEnd::Succeeded, None) if lacks_faults => unknown(
+    let verdict = match (&end, &run.failed_step) {
+        (CommandEnd::Succeeded, None) if lacks_faults => Verdict::unknown(
             Reason::NotInjected,
             "all faults waited for events that never occurred".to_owned(),
         ),
-        (CommandEnd::Succeeded, None) => (Verdict::Valid, Reason::Other),
-        (CommandEnd::Succeeded, Some(why)) => {
-            unknown(Reason::NotInjected, format!("the command succeeded, but a step failed: {why}"))
-        }
-        (CommandEnd::NotRun(why), _) => unknown(Reason::CommandFailed, why.clone()),
+        (CommandEnd::Succeeded, None) => Verdict::Valid,
+        (CommandEnd::Succeeded, Some(why)) => Verdict::unknown(
+            Reason::NotInjected,
+            format!("the command succeeded, but a step failed: {why}"),
+        ),
+        (CommandEnd::NotRun(why), _) => Verdict::unknown(Reason::CommandFailed, why.clone()),
         (CommandEnd::Interrupted, _) => {
-            unknown(Reason::IncompleteRun, "the run ended before its command".to_owned())
+            Verdict::unknown(Reason::IncompleteRun, "the run ended before its command".to_owned())
         }
         (CommandEnd::Failed(how), step) => {
             let names =
@@ -117,11 +117,10 @@ pub fn check(claim: &str, history: &History, _: &Budget<'_>) -> Judgement {
             };
             sentence.extend((!names.is_empty()).then(|| format!("; failed: {}", names.join(", "))));
             sentence.extend(step.iter().map(|why| format!("; a step failed: {why}")));
-            (violation(vec![op], sentence), Reason::Other)
+            violation(vec![op], sentence)
         }
     };
     let figures = [("named tests", run.tests.len()), ("failed", failed.len())];
     let figures = figures.map(|(name, count)| (name.to_owned(), count.to_string())).into();
     Judgement { checker: CHECKER.to_owned(), claim: claim.to_owned(), verdict, figures }
-        .with_reason(reason)
 }

@@ -91,7 +91,10 @@ impl Evaluation {
         let Some(failure) = &self.failure else { return Verdict::Valid };
         let name = self.step.as_deref().unwrap_or(CHECKER);
         if !self.is_violation {
-            return Verdict::Unknown { why: format!("{name} could not run: {failure}") };
+            return Verdict::unknown(
+                Reason::CommandFailed,
+                format!("{name} could not run: {failure}"),
+            );
         }
         let op = record_evidence::<Self>(index, (self.time_ns, self.time_ns), name.to_owned());
         violation(
@@ -125,17 +128,12 @@ pub fn check(target: &str, history: &History, has_verify: bool) -> Option<Judgem
     let all = Vec::from_iter(Evaluation::all_in(history));
     let is_cut_short = has_verify && all.iter().all(|(_, it)| it.step.is_some());
     let missing = is_cut_short
-        .then(|| Verdict::Unknown { why: "the run ended before `verify` ran".to_owned() });
+        .then(|| Verdict::unknown(Reason::IncompleteRun, "the run ended before `verify` ran"));
     let verdicts = missing.into_iter().chain(all.iter().map(|(index, it)| it.verdict(*index)));
-    let judgement = Judgement {
+    Some(Judgement {
         checker: CHECKER.to_owned(),
         claim: format!("{target} keeps its invariants"),
         verdict: verdicts.reduce(Verdict::merge)?,
         figures: vec![("evaluations".to_owned(), all.len().to_string())],
-    };
-    Some(judgement.with_reason(if is_cut_short {
-        Reason::IncompleteRun
-    } else {
-        Reason::CommandFailed
-    }))
+    })
 }

@@ -197,16 +197,16 @@ pub fn check(target: &str, history: &History) -> Judgement {
         let evidence = OrderEvidence::of(None, evidence_at(history, invocations), sentence);
         Verdict::Invalid { evidence: Box::new(Evidence::Order(evidence)) }
     };
-    let (verdict, reason) = match summary.problem {
-        None => (Verdict::Valid, Reason::Other),
+    let verdict = match summary.problem {
+        None => Verdict::Valid,
         Some(Problem::Difference(it)) => {
-            (violation(it.sides.iter().map(|it| it.index).collect(), it.sentence()), Reason::Other)
+            violation(it.sides.iter().map(|it| it.index).collect(), it.sentence())
         }
         Some(Problem::Outage { why, is_binding: true, last_attempt }) => {
-            (violation(Vec::from_iter(last_attempt), why), Reason::Other)
+            violation(Vec::from_iter(last_attempt), why)
         }
-        Some(Problem::Outage { why, .. }) => (Verdict::Unknown { why }, Reason::NotRecovered),
-        Some(Problem::Doubt(reason, why)) => (Verdict::Unknown { why }, reason),
+        Some(Problem::Outage { why, .. }) => Verdict::unknown(Reason::NotRecovered, why),
+        Some(Problem::Doubt(reason, why)) => Verdict::unknown(reason, why),
     };
     let transitions = summary.transitions.iter();
     let figures = [("views".to_owned(), summary.views)]
@@ -220,5 +220,4 @@ pub fn check(target: &str, history: &History) -> Judgement {
         verdict,
         figures: figures.map(|(name, count)| (name, count.to_string())).collect(),
     }
-    .with_reason(reason)
 }

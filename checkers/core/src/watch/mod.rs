@@ -19,6 +19,7 @@ mod tests;
 
 use crate::evidence_ops::evidence_at;
 use crate::history::History;
+use crate::reason::Reason;
 use crate::verdict::{Evidence, Judgement, OrderEvidence, Verdict};
 use changes::Changes;
 use operations::{Action, Operation};
@@ -82,15 +83,12 @@ pub fn check(claim: &str, history: &History, reads_are_current: bool) -> Judgeme
         figures,
     };
     if let Some(why) = operations::find_malformed(history) {
-        return judge(Verdict::Unknown { why }, Vec::new());
+        return judge(Verdict::unknown(Reason::Undecided, why), Vec::new());
     }
     let operations = operations::parse(history);
-    let (verdict, reason) = match find(history, &operations, reads_are_current).into_iter().next() {
-        Some((_, first)) => (Verdict::Invalid { evidence: Box::new(Evidence::Order(first)) }, None),
-        None => match events::why_incomplete(history, &operations) {
-            Some((reason, why)) => (Verdict::Unknown { why }, Some(reason)),
-            None => (Verdict::Valid, None),
-        },
+    let verdict = match find(history, &operations, reads_are_current).into_iter().next() {
+        Some((_, first)) => Verdict::Invalid { evidence: Box::new(Evidence::Order(first)) },
+        None => Verdict::unless(events::why_incomplete(history, &operations)),
     };
     let watches = || operations.iter().filter(|it| matches!(it.action, Action::Watch { .. }));
     let compacted = watches().filter(|it| it.is_compacted()).count();
@@ -101,7 +99,7 @@ pub fn check(claim: &str, history: &History, reads_are_current: bool) -> Judgeme
         ("cancelled or broken watches", watches().filter(|it| !it.is_ok()).count() - compacted),
     ];
     let figures = figures.map(|(name, count)| (name.to_owned(), count.to_string())).into();
-    reason.into_iter().fold(judge(verdict, figures), Judgement::with_reason)
+    judge(verdict, figures)
 }
 
 /// Evidence for each kind of anomaly, of which [`check`] reports the first.

@@ -215,7 +215,7 @@ fn is_valid(history: &History, semantics: &Semantics) -> bool {
     match check("", history, Object::CasRegister, semantics, &budget).verdict {
         Verdict::Valid => true,
         Verdict::Invalid { .. } => false,
-        Verdict::Unknown { why } => {
+        Verdict::Unknown { why, .. } => {
             assert!(!invoked, "{why}");
             true
         }

@@ -116,11 +116,12 @@ impl ProgramModel {
         if !output.is_empty() {
             why += &format!("; its error output ends with: {}", quoted(&output, usize::MAX));
         }
-        question.judgement(Verdict::Unknown { why }, Vec::new()).with_reason(match error {
+        let reason = match error {
             ModelError::OutOfTime => Reason::CheckTimedOut,
             ModelError::TooManyStates(_) => Reason::Undecided,
             _ => Reason::ModelFailed,
-        })
+        };
+        question.judgement(Verdict::unknown(reason, why), Vec::new())
     }
 }
 
@@ -149,8 +150,8 @@ impl Adapter<'_> {
         let count =
             |kind| history.operations().iter().filter(|it| it.outcome(history) == kind).count();
         if count(EventType::Ok) == 0 {
-            let verdict = Verdict::Unknown { why: UNTESTED.to_owned() };
-            return question.judgement(verdict, Vec::new()).with_reason(Reason::TooFewOperations);
+            let verdict = Verdict::unknown(Reason::TooFewOperations, UNTESTED);
+            return question.judgement(verdict, Vec::new());
         }
         let parts = self.partition(history, &self.read_operations(history));
         let calls = Calls { parts, indeterminate: count(EventType::Info) };
@@ -200,8 +201,9 @@ impl Adapter<'_> {
             }
             _ => return judgement,
         };
-        judgement.verdict = Verdict::Unknown { why: format!("vacuous: {lacking}") };
-        judgement.with_reason(Reason::TooFewOperations)
+        judgement.verdict =
+            Verdict::unknown(Reason::TooFewOperations, format!("vacuous: {lacking}"));
+        judgement
     }
 
     /// Adds what the program has said about the steps that it has rejected.

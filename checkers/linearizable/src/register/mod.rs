@@ -39,6 +39,7 @@ use super::semantics::Semantics;
 use super::{Question, figures, unknown};
 use checkers_core::budget::Budget;
 use checkers_core::history::History;
+use checkers_core::reason::Reason;
 use checkers_core::verdict::{Evidence, Judgement, Verdict};
 use evidence::Illegal;
 pub(super) use op::Effect;
@@ -69,7 +70,7 @@ pub(super) fn check(
         Ok(split) => split,
         Err(unfit) => {
             let why = unfit.to_string();
-            return question.judgement(Verdict::Unknown { why }, Vec::new());
+            return question.judgement(Verdict::unknown(Reason::Undecided, why), Vec::new());
         }
     };
     let keys = &split.keys;
@@ -93,7 +94,7 @@ pub(super) fn check(
         Verdict::Invalid { evidence: Box::new(Evidence::Order(evidence)) }
     } else {
         unknown(&rounds, budget, |key| (keys[key].name.as_deref(), keys[key].required()))
-            .map_or(Verdict::Valid, |why| Verdict::Unknown { why })
+            .map_or(Verdict::Valid, |why| Verdict::unknown(Reason::Undecided, why))
     };
     let sum = |part: fn(&KeyHistory) -> usize| keys.iter().map(part).sum::<usize>();
     let counts = [sum(KeyHistory::required), split.indeterminate, sum(KeyHistory::indeterminate)];

@@ -440,7 +440,7 @@ fn said(ops: &[Said]) -> History {
 fn why(judgement: &Judgement) -> &str {
     match &judgement.verdict {
         Verdict::Valid => "valid",
-        Verdict::Unknown { why } => why,
+        Verdict::Unknown { why, .. } => why,
         Verdict::Invalid { evidence } => evidence.sentence(),
     }
 }

@@ -12,6 +12,7 @@ use crate::consistency::OPS_SHOWN_MAX;
 use checkers_core::budget::Budget;
 use checkers_core::history::notes::Phase;
 use checkers_core::history::{EventType, History};
+use checkers_core::reason::Reason;
 use checkers_core::verdict::{Judgement, Verdict};
 use rules::Transaction;
 use search::NoOrder;
@@ -43,7 +44,7 @@ pub(super) fn check(
             Err(NoOrder::Stopped) => {
                 let limit = if budget.stopped() { "time limit" } else { "budget" };
                 let why = format!("{limit} exceeded while ordering batches and scans");
-                Ok(Verdict::Unknown { why })
+                Ok(Verdict::unknown(Reason::Undecided, why))
             }
             Err(NoOrder::Contradiction(ops)) => {
                 let starts =

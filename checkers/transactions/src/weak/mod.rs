@@ -49,6 +49,7 @@ use super::lattice::Model;
 use super::options::{Options, Sources};
 use super::table::{KeyId, Table};
 use checkers_core::budget::Budget;
+use checkers_core::reason::Reason;
 use checkers_core::verdict::{Evidence, Judgement, Verdict};
 use order::{Base, Order};
 
@@ -183,7 +184,7 @@ pub(super) fn check_rule(claim: &str, table: &Table, rule: Rule, budget: &Budget
     let decided = if kept { Ok(Verdict::Valid) } else { decide(table, rule, budget, &mut figures) };
     let verdict = match decided {
         Ok(verdict) => verdict,
-        Err(spent) => Verdict::Unknown { why: spent.to_string() },
+        Err(spent) => Verdict::unknown(Reason::Undecided, spent.to_string()),
     };
     if verdict == Verdict::Valid {
         let how = "some commit order explains every read";
@@ -200,7 +201,7 @@ fn decide(
 ) -> Result<Verdict, Spent> {
     let facts = match Facts::new(table, rule.internal) {
         Ok(facts) => facts,
-        Err(why) => return Ok(Verdict::Unknown { why }),
+        Err(why) => return Ok(Verdict::unknown(Reason::Undecided, why)),
     };
     if !facts.findings.is_empty() {
         return Ok(invalid(evidence::at_sight(&facts, rule)));

@@ -297,12 +297,12 @@ fn writes_that_are_not_unique_are_named() {
     let unread = table("p0 ok: w x 1 \n p1 ok: w x 1 \n p2 ok: r x nil");
     assert_eq!(verdict(&unread, Level::Causal), Verdict::Valid, "nobody has to tell them apart");
     let twice = table("p0 ok: w x 1 \n p1 ok: w x 1 \n p2 ok: r x 1");
-    let Verdict::Unknown { why } = verdict(&twice, Level::ReadCommitted) else { panic!() };
+    let Verdict::Unknown { why, .. } = verdict(&twice, Level::ReadCommitted) else { panic!() };
     assert_eq!(why, "T1 and T3 both wrote 1 to key x: writes are not unique");
     let retried = table("p0 fail: w x 1 \n p1 ok: w x 1 \n p2 ok: r x 1");
     assert_eq!(verdict(&retried, Level::Causal), Verdict::Valid, "a retry writes it again");
     let null = table("p0 ok: w x nil");
-    let Verdict::Unknown { why } = verdict(&null, Level::ReadCommitted) else { panic!() };
+    let Verdict::Unknown { why, .. } = verdict(&null, Level::ReadCommitted) else { panic!() };
     assert_eq!(why, "T1 wrote null to key x, the initial value");
 }
 
@@ -310,7 +310,7 @@ fn writes_that_are_not_unique_are_named() {
 fn too_small_a_budget_and_time_that_is_up_are_told() {
     let history = table("p0 ok: w x 1 \n p1 ok: r x 1");
     let unknown = |budget: &Budget<'_>| match check("", &history, Level::Causal, budget).verdict {
-        Verdict::Unknown { why } => why,
+        Verdict::Unknown { why, .. } => why,
         other => panic!("{other:?}"),
     };
     let small = Budget { bytes_max: 8, ..Budget::default() };

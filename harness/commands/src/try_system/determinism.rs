@@ -83,7 +83,7 @@ fn failure_without_faults(
     let judgements =
         try_out(&draft.resolve()?, stop)?.into_iter().flat_map(|(_, it)| it.judgements);
     Ok(judgements.into_iter().find_map(|it| match &it.verdict {
-        Verdict::Unknown { why } if REASONS.iter().any(|reason| it.has_reason(*reason)) => {
+        Verdict::Unknown { why, .. } if REASONS.iter().any(|reason| it.has_reason(*reason)) => {
             Some(why.clone())
         }
         _ => None,

@@ -218,7 +218,7 @@ fn closing_with(
             Verdict::Valid => {
                 judgement.why_skipped().map_or_else(|| figures(judgement), harmless_sentence)
             }
-            Verdict::Unknown { why } => harmless_up_to(why, REASONS_CHARS_MAX),
+            Verdict::Unknown { why, .. } => harmless_up_to(why, REASONS_CHARS_MAX),
             Verdict::Invalid { evidence } => harmless_sentence(evidence.sentence()),
         };
         table.push_record([name, judgement.word(), &wrap(&why, 72)]);
@@ -257,7 +257,9 @@ pub fn headline(verdict: &Verdict, judgements: &[Judgement]) -> String {
     let claim = decisive.map_or("", |judgement| judgement.claim.as_str());
     match verdict {
         Verdict::Valid => format!("VALID: {claim}; no violation found in this history"),
-        Verdict::Unknown { why } => format!("UNKNOWN: {}", harmless_up_to(why, REASONS_CHARS_MAX)),
+        Verdict::Unknown { why, .. } => {
+            format!("UNKNOWN: {}", harmless_up_to(why, REASONS_CHARS_MAX))
+        }
         Verdict::Invalid { evidence } => match decisive.and_then(Judgement::failure) {
             Some(failure) => {
                 format!("INVALID: {failure}: {}", harmless_sentence(evidence.sentence()))
@@ -644,7 +646,8 @@ mod tests {
     #[test]
     fn the_last_line_says_all_reasons_why_a_run_is_vacuous() {
         let why = format!("vacuous: {}the end", "one more key was not read; ".repeat(10));
-        let line = super::headline(&super::Verdict::Unknown { why }, &[]);
+        let verdict = super::Verdict::unknown(super::Reason::TooFewOperations, why);
+        let line = super::headline(&verdict, &[]);
         assert!(line.ends_with("the end"), "{line}");
     }
 

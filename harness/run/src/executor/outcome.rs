@@ -71,10 +71,10 @@ pub fn outcome<'a>(judgements: impl IntoIterator<Item = &'a Judgement>) -> CaseO
                 });
             }
             // What could not be decided weighs more than what was not tested.
-            Verdict::Unknown { why } if !UNTESTED.contains(&judgement.checker.as_str()) => {
+            Verdict::Unknown { why, .. } if !UNTESTED.contains(&judgement.checker.as_str()) => {
                 outcome = CaseOutcome::Unknown(why.clone());
             }
-            Verdict::Unknown { why } if outcome == CaseOutcome::Valid => {
+            Verdict::Unknown { why, .. } if outcome == CaseOutcome::Valid => {
                 outcome = CaseOutcome::Vacuous(why.clone());
             }
             _ => {}
@@ -86,6 +86,7 @@ pub fn outcome<'a>(judgements: impl IntoIterator<Item = &'a Judgement>) -> CaseO
 #[cfg(test)]
 mod tests {
     use super::{CaseOutcome, outcome};
+    use checkers_core::reason::Reason;
     use checkers_core::verdict::{Evidence, Judgement, OrderEvidence, Verdict};
 
     fn judgement(checker: &str, verdict: Verdict) -> Judgement {
@@ -104,7 +105,7 @@ mod tests {
             more_orders: 0,
             sentence: "no order works".to_owned(),
         });
-        let unknown = |why: &str| Verdict::Unknown { why: why.to_owned() };
+        let unknown = |why: &str| Verdict::unknown(Reason::Undecided, why.to_owned());
         let invalid = Verdict::Invalid { evidence: Box::new(evidence) };
         let vacuous = judgement("vacuity", unknown("vacuous: fault 1 was skipped"));
         let found = outcome(&[vacuous.clone(), judgement("linearizable", invalid)]);

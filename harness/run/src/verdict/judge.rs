@@ -171,10 +171,7 @@ pub fn judge_object(
     };
     let (mut judgement, stats) =
         rayon::join(|| judge_within(spend, &|| false, check), || stats::stats(history));
-    if let Some(why) = vacuity::untested(history) {
-        judgement.verdict = judgement.verdict.merge(Verdict::Unknown { why });
-        judgement = judgement.with_reason(Reason::TooFewOperations);
-    }
+    judgement.verdict = judgement.verdict.merge(vacuity_of_history(history));
     merged(vec![judgement], stats)
 }
 
@@ -210,9 +207,7 @@ pub fn judge_workload(
     let sentence = format!("{name} claims {} {}", with_article(claim), workload.name);
     let mut judgements =
         judge_model(history, &claims, &sentence, &|check| judge_within(spend, &|| false, check));
-    if let Some(why) = vacuity::untested(history) {
-        judgements[0].verdict = judgements[0].verdict.clone().merge(Verdict::Unknown { why });
-    }
+    judgements[0].verdict = judgements[0].verdict.clone().merge(vacuity_of_history(history));
     merged(judgements, stats::stats(history))
 }
 
@@ -247,27 +242,12 @@ pub fn linearize(
         order::linearize("", history, *object, semantics, budget)
     });
     found.map_err(|judgement| match judgement.verdict {
-        Verdict::Unknown { why } => why,
+        Verdict::Unknown { why, .. } => why,
         _ => "it is not linearizable".to_owned(),
     })
 }
 
-/// Judges a run against what its record says of it: when it is made, and whenever it is checked.
-pub fn judge_run(
-    record: &RunRecord,
-    history: &History,
-    spend: Spend,
-    cancelled: impl Fn() -> bool + Sync,
-) -> Result<HistoryVerdict, Failure> {
-    // The earliest records do not say how the run was asked for.
-    let case = match record.arguments[..] {
-        [] => None,
-        _ => Some(TestCase::of_record(record)?),
-    };
-    judge_recorded(case.as_ref(), record, history, spend, &cancelled).map(|(judged, _)| judged)
-}
-
-/// The same for a caller that has the case of the record, with what became of the faults.
+/// Judges a run against what its record says of it, and returns what became of its faults.
 pub fn judge_recorded(
     case: Option<&TestCase>,
     record: &RunRecord,
@@ -326,15 +306,25 @@ pub fn judge_in_memory(case: &TestCase, history: &History) -> HistoryVerdict {
     merged(run.judge(&|check| check(&Budget::default())), stats::stats(history))
 }
 
+/// Unknown if a history without phases tests nothing.
+fn vacuity_of_history(history: &History) -> Verdict {
+    Verdict::unless(vacuity::untested(history).map(|why| (Reason::TooFewOperations, why)))
+}
+
 /// Runs a check with a time limit.
 pub fn judge_within(
     spend: Spend,
     cancelled: &(impl Fn() -> bool + Sync),
     check: impl FnOnce(&Budget<'_>) -> Judgement,
 ) -> Judgement {
-    within(spend, cancelled, |budget| match check(budget) {
-        judgement if budget.stopped() => judgement.with_reason(Reason::CheckTimedOut),
-        judgement => judgement,
+    within(spend, cancelled, |budget| {
+        let mut judgement = check(budget);
+        if let Verdict::Unknown { reasons, .. } = &mut judgement.verdict
+            && budget.stopped()
+        {
+            reasons.add(Reason::CheckTimedOut);
+        }
+        judgement
     })
 }
 

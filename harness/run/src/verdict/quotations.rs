@@ -1,7 +1,7 @@
 //! Takes the secrets out of what a judgement quotes from its history.
 
 use checkers_core::history::{History, Symbol, Value};
-use checkers_core::verdict::{Judgement, Verdict};
+use checkers_core::verdict::{Evidence, Judgement, Verdict};
 use serde::Deserialize;
 use serde_json::Value as Json;
 use std::collections::HashSet;
@@ -23,7 +23,18 @@ pub(crate) fn mask_judgement(judgement: Judgement, history: &History) -> Judgeme
     // A sentence may quote the error of an operation that its evidence does not list.
     let errors = HashSet::<Symbol>::from_iter(history.events().iter().filter_map(|it| it.error));
     let mask = QuotationMask::new(quoted.chain(errors.into_iter().map(|it| history.text(it))));
-    let (mut json, mut verdict) = (serde_json::json!(judgement.verdict), judgement.verdict);
+    let verdict = match judgement.verdict {
+        Verdict::Valid => Verdict::Valid,
+        Verdict::Unknown { reasons, why } => Verdict::Unknown { reasons, why: mask.apply(&why) },
+        Verdict::Invalid { evidence } => {
+            Verdict::Invalid { evidence: Box::new(mask_evidence(*evidence, &mask)) }
+        }
+    };
+    Judgement { verdict, ..judgement }
+}
+
+fn mask_evidence(mut evidence: Evidence, mask: &QuotationMask) -> Evidence {
+    let mut json = serde_json::json!(evidence);
     let mut pointers = Vec::new();
     find_strings(&json, "", &mut pointers);
     for pointer in pointers {
@@ -33,12 +44,13 @@ pub(crate) fn mask_judgement(judgement: Judgement, history: &History) -> Judgeme
             let mut changed = json.clone();
             changed.pointer_mut(&pointer).into_iter().for_each(|it| *it = masked.as_str().into());
             // A secret may equal the name of a variant, which has to stay.
-            if let Ok(with_mask) = Verdict::deserialize(&changed) {
-                (json, verdict) = (changed, with_mask);
+            if let Ok(with_mask) = Evidence::deserialize(&changed) {
+                json = changed;
+                evidence = with_mask;
             }
         }
     }
-    Judgement { verdict, ..judgement }
+    evidence
 }
 
 fn find_strings(value: &Json, pointer: &str, found: &mut Vec<String>) {

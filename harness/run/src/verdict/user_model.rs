@@ -20,7 +20,7 @@ pub fn declarations(case: &TestCase) -> Declarations {
 /// Why the model of a case does not start, if it has one.
 pub fn failure_to_start(case: &TestCase) -> Option<String> {
     match UserModel::of(case)?.program.try_start()?.verdict {
-        Verdict::Unknown { why } => Some(why),
+        Verdict::Unknown { why, .. } => Some(why),
         _ => None,
     }
 }

@@ -238,7 +238,7 @@ impl Observation {
         // Random faults get in each other's way. A case counts if one of them took effect.
         if !observed.tried.faults.is_empty()
             && let Some(vacuity) = judgements.iter().find(|it| it.checker == "vacuity")
-            && let Verdict::Unknown { why } = &vacuity.verdict
+            && let Verdict::Unknown { why, .. } = &vacuity.verdict
             && harness_run::verdict::judge::has_exercised_workload(&observed.case, &history)
         {
             observed.missed_faults = Some(why.clone());

@@ -149,7 +149,7 @@ impl Observation {
                 .then(|| format!("the check `{check}` did not run"));
         };
         match (&result.verdict, result.why_skipped(), symptom.signature().name) {
-            (Verdict::Unknown { why }, ..) => Some(why.clone()),
+            (Verdict::Unknown { why, .. }, ..) => Some(why.clone()),
             (_, Some(why), _) => Some(format!("the check `{check}` was skipped: {why}")),
             (.., Some(name)) if check == verify::CHECKER && !self.has_invariant(&name) => {
                 Some(format!("the invariant `{name}` did not run"))

@@ -96,7 +96,7 @@ fn with_events(history: &History, events: impl Iterator<Item = Event>) -> Histor
 fn describe(case: &TestCase, judgements: &[Judgement]) -> String {
     let objections = judgements.iter().filter_map(|it| match &it.verdict {
         Verdict::Valid => None,
-        Verdict::Unknown { why } => Some(format!("\n  {}: {why:.200}", it.checker)),
+        Verdict::Unknown { why, .. } => Some(format!("\n  {}: {why:.200}", it.checker)),
         Verdict::Invalid { evidence } => {
             Some(format!("\n  {}: {:.300}", it.checker, evidence.sentence()))
         }
@@ -233,12 +233,17 @@ fn count_probes(judgements: &[Judgement]) -> usize {
     figures.find(|(name, _)| name == "probes").map_or(0, |(_, count)| count.parse().unwrap())
 }
 
-/// Without the operations that it needs, the check of a model is undecided as well.
+/// Without the operations that it needs, the check of a model may be undecided as well.
 fn only_lacks_operations(judgements: &[Judgement]) -> bool {
     judgements.iter().any(|it| it.has_reason(Reason::TooFewOperations))
         && judgements.iter().all(|it| {
             it.verdict == Verdict::Valid
-                || matches!(it.reasons()[..], [Reason::TooFewOperations | Reason::Undecided])
+                || matches!(
+                    it.reasons()[..],
+                    [Reason::TooFewOperations]
+                        | [Reason::Undecided]
+                        | [Reason::TooFewOperations, Reason::Undecided]
+                )
         })
 }
 

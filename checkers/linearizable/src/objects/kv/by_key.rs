@@ -13,6 +13,7 @@ use crate::{Question, at_sight, conclude, frontier};
 use checkers_core::budget::Budget;
 use checkers_core::history::pairing::Operation;
 use checkers_core::history::{Datum, EventType, History, Symbol, Value};
+use checkers_core::reason::Reason;
 use checkers_core::verdict::{Judgement, Verdict};
 use rayon::prelude::*;
 use rustc_hash::FxHashMap;
@@ -33,7 +34,8 @@ pub(crate) fn check(question: &Question<'_>, history: &History, budget: &Budget<
     let keys = match monitor_keys(&kv, history, question.semantics, budget) {
         Ok(keys) => keys,
         Err(unfit) => {
-            return question.judgement(Verdict::Unknown { why: unfit.to_string() }, Vec::new());
+            return question
+                .judgement(Verdict::unknown(Reason::Undecided, unfit.to_string()), Vec::new());
         }
     };
     let known = keys.iter().map(|key| key.found.clone()).collect();

@@ -61,7 +61,7 @@ pub(super) fn judge(probes: &Probes<'_>, history: &History) -> Outcome {
             Verdict::Valid => {}
             Verdict::Invalid { .. } => return Outcome::Violated,
             _ if judgement.has_reason(Reason::NotRecovered) => outcome = Outcome::NotRecovered,
-            Verdict::Unknown { why } if outcome == Outcome::Passed => {
+            Verdict::Unknown { why, .. } if outcome == Outcome::Passed => {
                 outcome =
                     Outcome::Inconclusive(targets_core::secrets::mask_error(&why).into_owned());
             }

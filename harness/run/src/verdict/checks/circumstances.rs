@@ -60,14 +60,14 @@ impl<'a> Circumstances<'a> {
             }
             (_, Some(objection), Some(shortage)) if objection != shortage.why => {
                 let why = format!("{}, which may have caused this: {objection}", shortage.why);
-                Conclusion::Doubt(vec![shortage.reason], why)
+                Conclusion::Doubt(shortage.reason.into(), why)
             }
             (Conclusion::Violation(evidence), ..) if self.follows_interruption(check, evidence) => {
                 self.violation_before_interruption(check, with_budget)
                     .unwrap_or_else(|| Conclusion::Skipped("a procedure did not finish".to_owned()))
             }
             (Conclusion::Violation(_), ..) if self.has_unfit_markers => {
-                Conclusion::Doubt(Vec::new(), UNFIT_MARKERS.to_owned())
+                Conclusion::Doubt(Reason::Undecided.into(), UNFIT_MARKERS.to_owned())
             }
             _ => return result,
         };

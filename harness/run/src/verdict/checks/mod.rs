@@ -149,7 +149,7 @@ impl<'a> Run<'a> {
         if let Verdict::Invalid { .. } = result.verdict
             && let Some(why) = evidence::panic_of_fault(self.history)
         {
-            let doubt = Conclusion::Doubt(vec![Reason::TestPanicked], why);
+            let doubt = Conclusion::Doubt(Reason::TestPanicked.into(), why);
             return CheckResult::from(result).overruled_by(doubt);
         }
         self.of_answers(checkers::logins::attribute_outage(result, self.history))

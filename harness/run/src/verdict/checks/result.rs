@@ -1,7 +1,7 @@
 //! What a check returns. It becomes a released [`Judgement`] only when it is stored.
 
 use checkers_core::check_table;
-use checkers_core::reason::Reason;
+use checkers_core::reason::{Reason, Reasons};
 use checkers_core::verdict::{Evidence, Judgement, Verdict};
 
 /// The figure that holds the finding of a check that is turned off.
@@ -13,7 +13,7 @@ pub(super) enum Conclusion {
     Skipped(String),
     /// It is turned off, and has found this.
     NotEnforced(String),
-    Doubt(Vec<Reason>, String),
+    Doubt(Reasons, String),
     Violation(Box<Evidence>),
 }
 
@@ -30,7 +30,7 @@ impl CheckResult {
     }
 
     pub(super) fn doubt(reason: Reason, why: String) -> Self {
-        Self::new(Conclusion::Doubt(vec![reason], why))
+        Self::new(Conclusion::Doubt(reason.into(), why))
     }
 
     pub(super) fn skipped(why: String) -> Self {
@@ -63,8 +63,7 @@ impl CheckResult {
                 Judgement { figures: vec![(NOT_ENFORCED.to_owned(), finding)], ..valid }
             }
             Conclusion::Doubt(reasons, why) => {
-                let unknown = Judgement { verdict: Verdict::Unknown { why }, ..valid };
-                reasons.into_iter().fold(unknown, Judgement::with_reason)
+                Judgement { verdict: Verdict::Unknown { reasons, why }, ..valid }
             }
             Conclusion::Violation(evidence) => {
                 Judgement { verdict: Verdict::Invalid { evidence }, ..valid }
@@ -73,14 +72,12 @@ impl CheckResult {
     }
 }
 
-/// The public checkers return the released form. Its figures keep their reasons, so that a result
-/// is stored as its checker gave it.
 impl From<Judgement> for CheckResult {
     fn from(judgement: Judgement) -> Self {
-        let (reasons, skipped) = (judgement.reasons(), judgement.why_skipped().map(str::to_owned));
+        let skipped = judgement.why_skipped().map(str::to_owned);
         let conclusion = match judgement.verdict {
             Verdict::Valid => skipped.map_or(Conclusion::Passed, Conclusion::Skipped),
-            Verdict::Unknown { why } => Conclusion::Doubt(reasons, why),
+            Verdict::Unknown { reasons, why } => Conclusion::Doubt(reasons, why),
             Verdict::Invalid { evidence } => Conclusion::Violation(evidence),
         };
         Self { conclusion, claim: Some(judgement.claim), figures: judgement.figures }

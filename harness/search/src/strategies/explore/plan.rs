@@ -53,7 +53,7 @@ impl Exploration {
         let doubt = baseline.judgements.iter().find_map(|it| match &it.verdict {
             // Each attempt has to get past such a limit itself, and has several tries.
             _ if it.has_reason(Reason::EnvironmentLimit) => None,
-            Verdict::Unknown { why } => Some(why.clone()),
+            Verdict::Unknown { why, .. } => Some(why.clone()),
             _ => None,
         });
         let test = baseline.attempt.as_ref().map_or_default(|it| it.test.clone());

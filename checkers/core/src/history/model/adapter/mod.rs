@@ -3,6 +3,7 @@
 
 pub mod errors;
 pub mod fault_text;
+pub(crate) mod uncoded;
 
 use super::{
     ClockJump, Effect, Exit, FaultSpan, Leader, Moment, ProcessExit, Request, RunModel, Undo,

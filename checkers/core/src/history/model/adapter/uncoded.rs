@@ -1,9 +1,8 @@
 //! The reasons of messages that have no code: warnings that a release stored, and the errors and
-//! deaths of nodes, whose released types hold only text. The writers of those use these constants.
+//! deaths of nodes, which format 1 stores as text. The writers of those use these constants.
 
-use crate::history::model::adapter::{CONTACT_LOST, KILLED_AGAIN, KILLED_BY_PROBE, RESTART_FAILED};
+use super::{CONTACT_LOST, KILLED_AGAIN, KILLED_BY_PROBE, RESTART_FAILED};
 use crate::reason::Reason;
-use crate::verdict::Evidence;
 
 const PREFIXES: [(&str, Reason); 5] = [
     (CONTACT_LOST, Reason::ContactLost),
@@ -27,9 +26,4 @@ impl Reason {
 /// Whether the text of a node's death says that it exited with code 0.
 pub fn is_clean_exit(how: &str) -> bool {
     how.ends_with("exit code 0")
-}
-
-/// Whether evidence, whose released types have no field for it, explains a type mismatch.
-pub(crate) fn explains_type_mismatch(evidence: &Evidence) -> bool {
-    evidence.sentence().contains(crate::provenance::TEXT_IS_NO_NUMBER)
 }

@@ -45,3 +45,19 @@ fn sorting_swaps(
     }
     swaps
 }
+
+#[cfg(test)]
+mod tests {
+    use super::SharedSort;
+    use proptest::prelude::*;
+
+    proptest! {
+        #[test]
+        fn it_is_the_stable_sort(mut items in prop::collection::vec(0_u32..99, 0..300)) {
+            let mut expected = items.clone();
+            expected.sort_by_key(|item| item % 7);
+            items.shared_sort_by_key(|item| item % 7);
+            prop_assert_eq!(items, expected);
+        }
+    }
+}

@@ -8,18 +8,22 @@
 //! checker, run, suite, exit code and report alike: a found violation is never hidden by something
 //! that could not be decided.
 
-use crate::reason::Reason;
+mod stored;
+
+use crate::reason::{Reason, Reasons};
 use serde::{Deserialize, Serialize};
+use stored::StoredJudgement;
 
 /// What a checker decided.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(tag = "verdict", rename_all = "lowercase")]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Verdict {
     /// The claim holds on this history.
     Valid,
-    /// Nothing could be decided, and why: a spent budget, a vacuous run.
+    /// Nothing could be decided, as when a budget was spent or the run tested nothing.
     Unknown {
-        /// The reason, with how far the checker got.
+        /// The causes, on which decisions and remedies depend.
+        reasons: Reasons,
+        /// The explanation for people, with how far the checker got.
         why: String,
     },
     /// The claim is broken.
@@ -30,6 +34,37 @@ pub enum Verdict {
 }
 
 impl Verdict {
+    /// An unknown verdict with one cause.
+    pub fn unknown(reason: Reason, why: impl Into<String>) -> Self {
+        Self::Unknown { reasons: reason.into(), why: why.into() }
+    }
+
+    /// Valid if there is no doubt. Otherwise it is unknown, and has all reasons and explanations.
+    pub fn unless(doubts: impl IntoIterator<Item = (Reason, String)>) -> Self {
+        let mut doubts = doubts.into_iter();
+        let Some((first, mut why)) = doubts.next() else { return Self::Valid };
+        let mut reasons = Reasons::from(first);
+        for (reason, explanation) in doubts {
+            reasons.add(reason);
+            why.push_str("; ");
+            why.push_str(&explanation);
+        }
+        Self::Unknown { reasons, why }
+    }
+
+    /// Why it is unknown: at least one reason, and none for any other verdict.
+    pub fn reasons(&self) -> &[Reason] {
+        match self {
+            Self::Unknown { reasons, .. } => reasons.as_slice(),
+            Self::Valid | Self::Invalid { .. } => &[],
+        }
+    }
+
+    /// Whether it is unknown only because the history has nothing that could be wrong.
+    pub fn is_vacuous(&self) -> bool {
+        self.reasons() == [Reason::TooFewOperations]
+    }
+
     /// The greater of two verdicts; of two equal ones, the first.
     #[must_use]
     pub fn merge(self, other: Self) -> Self {
@@ -55,23 +90,20 @@ impl Verdict {
 }
 
 /// A checker's name, the claim it judged, what it decided, and the figures worth keeping.
-#[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(from = "StoredJudgement", into = "StoredJudgement")]
 pub struct Judgement {
     /// The checker: `linearizable`, `vacuity`, ...
     pub checker: String,
     /// The claim as a sentence: "raft claims a linearizable kv".
     pub claim: String,
     /// What was decided.
-    #[serde(flatten)]
     pub verdict: Verdict,
     /// Figures for the reader, in order: `("keys checked", "182")`.
     pub figures: Vec<(String, String)>,
 }
 
-/// The released [`Judgement`] cannot have another field, so its reasons are figures of this name.
-const REASON_FIGURE: &str = "reason";
-
-/// The released [`Verdict`] cannot have another variant, so a skipped check has this figure.
+/// The first figure of a skipped check, which says why it had no evidence.
 const SKIPPED_FIGURE: &str = "skipped";
 
 /// What a reader sees in place of the name of the check `vacuity`.
@@ -84,24 +116,6 @@ pub const VIOLATED_FIGURE: &str = "violated";
 /// The figure of a violated consistency model that names the strongest one that held.
 #[doc(hidden)]
 pub const HELD_FIGURE: &str = "strongest claim that held";
-
-impl Serialize for Judgement {
-    fn serialize<S: serde::Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        #[derive(Serialize)]
-        struct WithReasons<'a> {
-            checker: &'a str,
-            claim: &'a str,
-            #[serde(flatten)]
-            verdict: &'a Verdict,
-            #[serde(skip_serializing_if = "Vec::is_empty")]
-            reasons: Vec<Reason>,
-            figures: &'a [(String, String)],
-        }
-        let Self { checker, claim, verdict, figures } = self;
-        WithReasons { checker, claim, verdict, reasons: reported(self.reasons()), figures }
-            .serialize(serializer)
-    }
-}
 
 /// The judgement that decides a run: the first of the greatest verdict, except that a system that
 /// did not recover is why other checks are undecided.
@@ -134,24 +148,12 @@ pub fn reported(reasons: Vec<Reason>) -> Vec<Reason> {
 impl Judgement {
     /// Why it is unknown: at least one reason, and none for any other verdict.
     pub fn reasons(&self) -> Vec<Reason> {
-        let Verdict::Unknown { .. } = self.verdict else { return Vec::new() };
-        let codes = self.figures.iter().filter(|(name, _)| name == REASON_FIGURE);
-        let reasons: Vec<Reason> = codes.map(|(_, code)| Reason::from_code(code)).collect();
-        if reasons.is_empty() { vec![Reason::Undecided] } else { reasons }
+        self.verdict.reasons().to_vec()
     }
 
     /// Whether it is unknown for this reason.
     pub fn has_reason(&self, reason: Reason) -> bool {
-        self.reasons().contains(&reason)
-    }
-
-    /// Adds a reason, if it is unknown.
-    #[must_use]
-    pub fn with_reason(mut self, reason: Reason) -> Self {
-        if matches!(self.verdict, Verdict::Unknown { .. }) && !self.has_reason(reason) {
-            self.figures.push((REASON_FIGURE.to_owned(), reason.code().to_owned()));
-        }
-        self
+        self.verdict.reasons().contains(&reason)
     }
 
     /// Marks a valid judgement as one that had no evidence. It does not change the run's verdict.

@@ -1,4 +1,0 @@
-//! Adapters for released items and messages. The items are re-exported at their old paths.
-
-pub(crate) mod messages;
-pub mod sorting;
