@@ -19,7 +19,7 @@ use harness_search::strategies::swarm::{case_seed, draw_case};
 use std::fs::File;
 use std::process::Command;
 use std::time::{Duration, Instant};
-use targets_systems::catalogue::target;
+use targets_bundled::catalogue::target;
 
 // The inner crates need the version, which the library defines.
 use tribunal as _;

@@ -50,8 +50,8 @@ use harness_case::cli::invocation::{Action, Invocation};
 use harness_config::exit;
 use harness_config::terminal::output;
 use std::process::ExitCode;
+use targets_bundled::catalogue;
 use targets_docker::gate;
-use targets_systems::catalogue;
 
 harness_config::define_version!(env!("TRIBUNAL_BUILD_COMMIT"));
 
@@ -92,21 +92,21 @@ pub fn main_with(own: &'static [Target]) -> ExitCode {
         let served = targets_kubernetes::serve(&mode.to_string_lossy());
         return exit::conclude(served.map(|()| exit::Ending::Valid).map_err(Failure::SetUp));
     }
-    if words.len() == 2 && words[1] == targets_tracer::virtual_time::MACHINE_FLAG {
-        targets_tracer::virtual_time::serve_machine();
+    if words.len() == 2 && words[1] == targets_virtual_time::virtual_time::MACHINE_FLAG {
+        targets_virtual_time::virtual_time::serve_machine();
         return ExitCode::SUCCESS;
     }
     if let [_, flag, program, arguments @ ..] = &words[..]
-        && flag == targets_external::STDIO_NODE_FLAG
+        && flag == targets_system_file::STDIO_NODE_FLAG
     {
-        let error = targets_external::become_stdio_node(program, arguments);
+        let error = targets_system_file::become_stdio_node(program, arguments);
         return exit::conclude(Err(Failure::SetUp(format!(
             "cannot start {}: {error}",
             program.display()
         ))));
     }
-    if words.len() == 2 && words[1] == targets_external::CLIENTS_FLAG {
-        let served = targets_external::serve_clients().map_err(|error| error.to_string());
+    if words.len() == 2 && words[1] == targets_system_file::CLIENTS_FLAG {
+        let served = targets_system_file::serve_clients().map_err(|error| error.to_string());
         return exit::conclude(served.map(|()| exit::Ending::Valid).map_err(Failure::SetUp));
     }
     if let [_, flag, settings, _, ..] = &words[..]

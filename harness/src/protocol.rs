@@ -4,13 +4,13 @@
 //! for your own. [`Bundled`] then makes it a [`Target`](crate::Target) for
 //! [`Test::system`](crate::Test::system). `harness/examples/own_system/` has such a system.
 
+pub use targets_bundled::Of;
 pub use targets_core::interfaces::{Interface, Reply, Request, Value};
 pub use targets_core::protocol::{Context, Effect, Input, Note, Protocol, RequestId};
 pub use targets_core::service::{Answer, Serves, Service};
 pub use targets_core::system::{
     Breaks, Bundled, Draw, PlantedBug, Setup, SetupError, TargetOption,
 };
-pub use targets_systems::Of;
 
 /// The `bank` interface: accounts that money is moved between.
 pub mod bank {

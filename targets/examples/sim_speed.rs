@@ -11,11 +11,11 @@
 
 use checkers::history::{Datum, Op, Outcome};
 use std::time::Duration;
+use targets_bundled::bundled::raft::{Raft, RaftConfig};
 use targets_core::environment::{Clock, Disk, Environment};
 use targets_core::links::{Endpoint, Link, LinkMatrix, NodeId};
 use targets_core::seed::{Seed, Stream};
 use targets_core::sim::{Advanced, Calm, World, WorldSpec};
-use targets_systems::bundled::raft::{Raft, RaftConfig};
 
 const NODES: u8 = 5;
 const CLIENTS: u32 = 10;

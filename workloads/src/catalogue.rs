@@ -7,7 +7,7 @@ use crate::user_operations::{self, UserOperations};
 use crate::{bundled, templates};
 use checkers_core::history::History;
 use checkers_core::ranges;
-use targets_systems::catalogue::{Interface, Target};
+use targets_bundled::catalogue::{Interface, Target};
 
 /// All workloads, in the order in which they are listed.
 pub const WORKLOADS: &[Workload] = &bundled::ALL;

@@ -19,9 +19,9 @@
 
 use crate::generator::ThreadId;
 use checkers_core::history::Op;
+use targets_bundled::catalogue::Interface;
 use targets_core::links::NodeId;
 use targets_core::seed::Stream;
-use targets_systems::catalogue::Interface;
 
 /// How nodes are chosen.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -4,7 +4,7 @@
 use crate::workload::Workload;
 use crate::{read_back, submissions, user_operations};
 use checkers::final_state::DataModel;
-use targets_systems::catalogue::Interface;
+use targets_bundled::catalogue::Interface;
 
 #[derive(Clone, Copy, Debug, Default)]
 #[non_exhaustive]

@@ -4,8 +4,8 @@ use checkers::final_state::{DataModel, Key};
 use checkers_core::history::notes::Phase;
 use checkers_core::history::{Datum, EventType, History, Op};
 use std::collections::BTreeMap;
+use targets_bundled::catalogue::Interface;
 use targets_core::interfaces::txn::{self, Micro};
-use targets_systems::catalogue::Interface;
 
 /// What an interface stores; nothing if it has no data to read back, or if its own checker
 /// already reads every node and looks for losses.

@@ -17,8 +17,8 @@ use crate::question::Question;
 use checkers_core::ranges;
 use checkers_core::watch::{GET, PUT, WATCH};
 use std::time::Duration;
+use targets_bundled::catalogue::Interface;
 use targets_core::seed::Seed;
-use targets_systems::catalogue::Interface;
 
 /// Something for clients to do, and who judges it.
 #[derive(Clone, Copy, Debug)]

@@ -7,9 +7,9 @@ use checkers_core::ranges::RangeRequest;
 use checkers_core::verdict::Verdict;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
+use targets_bundled::machine::Store;
 use targets_core::interfaces::{Answer, Interface};
 use targets_core::seed::{Seed, Stream};
-use targets_systems::machine::Store;
 use workloads::catalogue::{Phases, Settings, WORKLOADS, Workload, workload};
 use workloads::simulate::{End, Schedule, Step, World, simulate};
 

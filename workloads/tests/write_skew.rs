@@ -5,10 +5,10 @@ use checkers_core::budget::Budget;
 use checkers_core::history::{Datum, Op, Outcome};
 use checkers_core::verdict::{Evidence, Verdict};
 use std::time::Duration;
+use targets_bundled::machine::Store;
 use targets_core::interfaces::txn::{Micro, TxnRequest};
 use targets_core::interfaces::{Answer, Interface, Request, Value};
 use targets_core::seed::Seed;
-use targets_systems::machine::Store;
 use workloads::catalogue::{Settings, workload};
 use workloads::simulate::{World, simulate};
 

@@ -3,9 +3,9 @@
 use super::TestCase;
 use harness_config::exit::Failure;
 use nemesis::scenario::Scenario;
+use targets_bundled::catalogue::Interface;
 use targets_clients::user_workload::UserWorkload;
 use targets_core::environment::Capabilities;
-use targets_systems::catalogue::Interface;
 
 impl TestCase {
     /// Why its crash states cannot be checked from one recording.

@@ -7,7 +7,7 @@ use harness_config::CaseSpec;
 use harness_config::exit::Failure;
 use harness_config::system_file::SystemUnderTest;
 use std::path::Path;
-use targets_external::SystemConfig;
+use targets_system_file::SystemConfig;
 
 /// Settings that have not been validated yet, with the system that they name.
 #[derive(Clone, Debug)]
@@ -27,7 +27,7 @@ impl CaseDraft {
         if !spec.antithesis {
             return SystemUnderTest::find(&spec.target);
         }
-        if targets_systems::catalogue::target(&spec.target).is_some() {
+        if targets_bundled::catalogue::target(&spec.target).is_some() {
             let what = format!("{0} is a bundled system: for a directory, use ./{0}", spec.target);
             return Err(Failure::Usage(format!("--antithesis: {what}")));
         }

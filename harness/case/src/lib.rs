@@ -43,8 +43,8 @@ use nemesis::plan::PlannedFault;
 use nemesis::sweep;
 use std::process::ExitCode;
 use std::time::Duration;
+use targets_bundled::catalogue::{PlantedBug, Target};
 use targets_core::seed::Seed;
-use targets_systems::catalogue::{PlantedBug, Target};
 use workloads::catalogue::Workload;
 
 /// What a cluster is given to recover between two rounds of a repeated schedule.

@@ -9,7 +9,7 @@ use harness_config::system_file::{SystemUnderTest, excerpt};
 use harness_config::terminal::suggest;
 use serde_json::Value;
 use std::path::Path;
-use targets_external::SystemConfig;
+use targets_system_file::SystemConfig;
 use workloads::added;
 
 impl CaseDraft {

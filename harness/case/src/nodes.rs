@@ -5,10 +5,10 @@ use harness_config::CaseSpec;
 use nemesis::scenario::Roster;
 use serde::Deserialize;
 use serde_json::Value;
+use targets_bundled::catalogue::Target;
 use targets_core::links::NodeId;
 use targets_core::node_names::{self, NodeLabel};
-use targets_external::{SystemConfig, SystemFile};
-use targets_systems::catalogue::Target;
+use targets_system_file::{SystemConfig, SystemFile};
 
 impl TestCase {
     /// The description of a user's system, without its secrets.

@@ -10,7 +10,7 @@ use harness_control::UP_COMMAND;
 use harness_store::RunRecord;
 use serde::Deserialize;
 use targets_core::environment::Capabilities;
-use targets_external::SystemConfig;
+use targets_system_file::SystemConfig;
 use workloads::added;
 
 /// The fact of a run that names its checkers, if a program has brought its own.

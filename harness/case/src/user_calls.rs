@@ -4,7 +4,7 @@ use super::TestCase;
 use super::resolve::last_value;
 use harness_config::exit::Failure;
 use nemesis::scenario::Scenario;
-use targets_external::SystemFile;
+use targets_system_file::SystemFile;
 use workloads::call_list::{self, Entry};
 use workloads::user_operations::UserOperations;
 use workloads::user_operations::rounds::{ACROSS, ROUNDS};

@@ -32,7 +32,7 @@ use nemesis::plan::MIN_MAIN_PHASE_MS;
 use serde_json::json;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
-use targets_external::SystemConfig;
+use targets_system_file::SystemConfig;
 
 const ONLY_FOR_RUN: [&str; 9] = [
     "faults",

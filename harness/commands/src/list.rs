@@ -14,7 +14,7 @@ use nemesis::catalogue::{GROUPS, Group};
 use nemesis::registry::{self, FaultType, display_name};
 use serde_json::{Map, Value, json};
 use std::path::Path;
-use targets_systems::catalogue::{all, example};
+use targets_bundled::catalogue::{all, example};
 
 const COMMON_GROUPS: [&str; 6] = ["partition", "kill", "pause", "clock", "power", "disk"];
 
@@ -66,8 +66,8 @@ fn consistency() -> Vec<[String; 3]> {
 }
 
 fn targets() -> Vec<[String; 3]> {
-    let claims = |target: &targets_systems::catalogue::Target| {
-        let claim = |(interface, model): &(targets_systems::catalogue::Interface, &str)| {
+    let claims = |target: &targets_bundled::catalogue::Target| {
+        let claim = |(interface, model): &(targets_bundled::catalogue::Interface, &str)| {
             format!("{model} {}", interface.name())
         };
         target.claims.iter().map(claim).collect::<Vec<_>>().join(", ")

@@ -31,8 +31,8 @@ use harness_store::write_whole;
 use serde_json::json;
 use std::path::Path;
 use std::time::{Duration, Instant};
+use targets_bundled::catalogue::{PlantedBug, Target, all};
 use targets_core::seed::Seed;
-use targets_systems::catalogue::{PlantedBug, Target, all};
 use workloads::catalogue::that_fit;
 
 /// Makes the matrix.

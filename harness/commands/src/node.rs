@@ -25,8 +25,8 @@ fn serve(file: &Path) -> Result<(), NodeError> {
     report_calls(is_set(DISK_COMES), is_set(HAS_CLOCK_FAULTS));
     let config = NodeConfig::read(file)?;
     let refuse = |reason: String| NodeError::Config { path: file.to_owned(), reason };
-    if config.protocol == targets_external::PROTOCOL {
-        return targets_external::run(file, &config);
+    if config.protocol == targets_system_file::PROTOCOL {
+        return targets_system_file::run(file, &config);
     }
     match SystemUnderTest::find(&config.protocol) {
         Ok(found) => found.target.system.run(file, config),

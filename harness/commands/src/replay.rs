@@ -25,8 +25,8 @@ use harness_store::{RunDir, RunRecord};
 use std::fs;
 use std::io::BufRead;
 use std::process::ExitCode;
+use targets_bundled::catalogue::{Target, all, example};
 use targets_core::links::NodeId;
-use targets_systems::catalogue::{Target, all, example};
 
 /// What is to be played again.
 struct Original {

@@ -13,7 +13,7 @@ use harness_store::RunDir;
 use nemesis::registry::{self, display_name, stored_name};
 use std::fmt::Write;
 use std::time::Duration;
-use targets_systems::catalogue::{Target, all};
+use targets_bundled::catalogue::{Target, all};
 use workloads::catalogue::{Workload, that_fit};
 
 /// A stored run is judged again to be shown; more than this is a matter for `tribunal check`.

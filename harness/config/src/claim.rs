@@ -4,7 +4,7 @@ use crate::terminal::suggest;
 use checkers::consistency::Consistency;
 use checkers::invariants::DeliveryClaim;
 use checkers_transactions::lattice::{self, Model};
-use targets_systems::catalogue::Interface;
+use targets_bundled::catalogue::Interface;
 use workloads::eventual::EVENTUAL;
 
 /// The consistency model of this name; the strongest that the interface knows if nothing is said.
@@ -66,7 +66,7 @@ fn of_interface(interface: Interface) -> Vec<&'static str> {
 #[cfg(test)]
 mod tests {
     use super::known;
-    use targets_systems::catalogue::Interface;
+    use targets_bundled::catalogue::Interface;
 
     #[test]
     fn a_claim_is_one_that_somebody_can_judge() {

@@ -11,10 +11,10 @@ use crate::terminal::suggest;
 use crate::toml_error::Location;
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
+use targets_bundled::catalogue::{self, Interface, Target};
 use targets_clients::description::Start;
 use targets_clients::drivers::{ClientDriver, ConfigError, SqlForms};
-use targets_external::{ExternalSystem, SystemConfig, SystemFile};
-use targets_systems::catalogue::{self, Interface, Target};
+use targets_system_file::{ExternalSystem, SystemConfig, SystemFile};
 
 /// What a description is called where nothing else is said.
 pub const FILE_NAME: &str = "tribunal.toml";

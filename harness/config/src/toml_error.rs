@@ -127,7 +127,7 @@ mod tests {
     fn a_mistyped_key_gets_a_short_message_and_no_wild_guess() {
         for (key, suggested) in [("get", Some("read")), ("wirte", Some("write")), ("new", None)] {
             let text = format!("[client]\n{key} = 1");
-            let error = toml::from_str::<targets_external::SystemFile>(&text).unwrap_err();
+            let error = toml::from_str::<targets_system_file::SystemFile>(&text).unwrap_err();
             let message = super::describe(&text, &error);
             let hint = message.split_once("did you mean `").map(|it| it.1.trim_end_matches("`?"));
             assert!(hint == suggested && message.len() < 150, "{message}");

@@ -17,6 +17,7 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
+use targets_bundled::catalogue::Interface;
 use targets_clients::roles::TopologyNode;
 use targets_clients::seat::CONFIG_DIRECTORY;
 use targets_code::protocol::AWAITS_TRACER;
@@ -32,7 +33,6 @@ use targets_linux::cluster::shell::SHARED_DIRECTORY;
 use targets_linux::cluster::{
     ClientsNetwork, ClusterSpec, Deployment, NodeFile, NodeSpec, RealCluster,
 };
-use targets_systems::catalogue::Interface;
 
 /// How long the nodes may take until all of them serve and, where they elect, one leads: a fraction
 /// of a second, and much longer on a busy machine.
@@ -176,7 +176,7 @@ pub fn start_with(
 /// Only if a command uses it. Servers may write their backups there as other users.
 fn create_shared_directory(case: &TestCase, run: &RunDir) -> Result<(), Failure> {
     let mut faults = case.system.configuration.iter().flat_map(|it| it.description.faults.values());
-    if !faults.any(targets_external::FaultCommand::uses_shared_directory) {
+    if !faults.any(targets_system_file::FaultCommand::uses_shared_directory) {
         return Ok(());
     }
     let path = run.file("nodes").join(SHARED_DIRECTORY);
@@ -287,7 +287,7 @@ fn node_file(case: &TestCase) -> NodeFile {
     let options = case.config.clone();
     let seed = case.seed;
     let protocol = match case.target.system.is_a_program() {
-        true => targets_external::PROTOCOL.to_owned(),
+        true => targets_system_file::PROTOCOL.to_owned(),
         false => case.target.name.to_owned(),
     };
     Box::new(move |me, addresses| {

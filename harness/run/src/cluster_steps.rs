@@ -20,9 +20,9 @@ use targets_core::links::NodeId;
 use targets_core::remote_client::ClientOptions;
 use targets_core::system::ClientSeat;
 use targets_core::{saved_values, threads};
-use targets_external::{LeaderWatch, Operator, StepError, SystemFile};
 use targets_linux::cluster::RealCluster;
 use targets_linux::cluster::output::StartObserver;
+use targets_system_file::{LeaderWatch, Operator, StepError, SystemFile};
 
 /// So many lines of a step's output are shown.
 const OUTPUT_LINES: usize = 12;

@@ -1,7 +1,7 @@
 //! The first words with a system of somebody's own: a port that is open does not mean that a node
 //! answers.
 
-pub use targets_external::greeting::look;
+pub use targets_system_file::greeting::look;
 
 use crate::test_data::FIRST_KEY;
 use checkers_core::history::Op;
@@ -15,7 +15,7 @@ use std::sync::Arc;
 use targets_core::fresh_keys::with_keys_from;
 use targets_core::remote_client::ClientOptions;
 use targets_core::system::ClientSeat;
-use targets_external::greeting::await_answers_to;
+use targets_system_file::greeting::await_answers_to;
 
 /// A request that changes nothing. In a cluster that outlives the run, key 0 may be somebody
 /// else's.

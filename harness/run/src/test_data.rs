@@ -7,12 +7,12 @@ use std::net::SocketAddr;
 use std::path::Path;
 use std::sync::{Arc, LazyLock};
 use std::time::{Duration, Instant};
+use targets_bundled::catalogue::Interface;
 use targets_clients::drivers::REMOVE;
 use targets_core::client::Client;
 use targets_core::links::NodeId;
 use targets_core::remote_client::ClientOptions;
 use targets_core::system::ClientSeat;
-use targets_systems::catalogue::Interface;
 
 /// What the history's key 0 is in the system. A process has one real run, and no run has so many
 /// keys that the next one, which begins later, could meet them.

@@ -7,7 +7,7 @@ use nemesis::registry;
 use std::any::TypeId;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
-use targets_systems::catalogue as systems;
+use targets_bundled::catalogue as systems;
 use workloads::added::{self, AddedWorkload};
 use workloads::catalogue::Workload;
 

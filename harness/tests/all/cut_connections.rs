@@ -21,7 +21,7 @@ use targets_core::interfaces::Interface;
 use targets_core::links::NodeId;
 use targets_core::remote_client::ClientOptions;
 use targets_core::system::{ClientSeat, System};
-use targets_external::ExternalSystem;
+use targets_system_file::ExternalSystem;
 use test_support::prerequisite::{Prerequisite, require_command};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};

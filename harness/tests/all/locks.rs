@@ -3,7 +3,7 @@
 
 use harness_run::executor::outcome::CaseOutcome;
 use harness_search::analysis::observation::Observation;
-use targets_systems::catalogue::{Interface, TARGETS};
+use targets_bundled::catalogue::{Interface, TARGETS};
 
 /// Seeds that are tried at most.
 pub(super) const SEEDS: u64 = 30;
@@ -57,7 +57,7 @@ pub(super) fn is_accused(target: &str, bug: Option<&str>, given: &str, seed: u64
 #[test]
 fn planted_bugs_of_locks_are_found_and_their_absence_is_not() {
     let serves =
-        |target: &&targets_systems::catalogue::Target| target.claims[0].0 == Interface::Lock;
+        |target: &&targets_bundled::catalogue::Target| target.claims[0].0 == Interface::Lock;
     for target in TARGETS.iter().filter(serves) {
         for bug in target.bugs {
             let given = GIVEN.iter().find(|(name, _)| *name == bug.name);

@@ -3,7 +3,7 @@
 
 use crate::support::cases::{case_of, played};
 use checkers_core::history::{EventType, Process};
-use targets_systems::catalogue::TARGETS;
+use targets_bundled::catalogue::TARGETS;
 use workloads::catalogue::that_fit;
 
 #[test]

@@ -10,8 +10,8 @@ use serde_json::Value;
 use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
+use targets_bundled::catalogue::TARGETS;
 use targets_clients::drivers::operation_names;
-use targets_systems::catalogue::TARGETS;
 
 const CRATES: [&str; 6] = ["checkers", "harness", "nemesis", "reports", "targets", "workloads"];
 

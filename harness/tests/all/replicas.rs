@@ -2,7 +2,7 @@
 //! bug is found within a few seeds, and the same runs without it accuse nobody.
 
 use super::locks::{SEEDS, is_accused};
-use targets_systems::catalogue::TARGETS;
+use targets_bundled::catalogue::TARGETS;
 
 /// What the runs are given beside their seeds: what makes each mistake show soon.
 const GIVEN: &[(&str, &[(&str, &str)])] = &[

@@ -196,7 +196,7 @@ fn init_writes_a_service_that_can_be_loaded() {
         let (code, text) = tribunal(directory.path(), &words(init));
         assert_eq!(code, 0, "{text}");
         let written = fs::read_to_string(directory.path().join("tribunal.toml")).unwrap();
-        let file: targets_external::SystemFile = toml::from_str(&written).unwrap();
+        let file: targets_system_file::SystemFile = toml::from_str(&written).unwrap();
         assert!(file.effects.is_some() && written.contains(part), "{written}");
         assert_ne!(tribunal(directory.path(), &words(init)).0, 0, "it overwrites nothing");
     }

@@ -122,7 +122,7 @@ fn the_suites_that_come_with_the_program_have_every_bundled_system() {
     for (file, places) in [("quick.toml", &["sim", "local"][..]), ("docker.toml", &["docker"])] {
         let tests =
             harness_case::suite::read(&fs::read_to_string(folder.join(file)).unwrap()).unwrap();
-        for target in targets_systems::catalogue::TARGETS {
+        for target in targets_bundled::catalogue::TARGETS {
             for place in places {
                 let on = format!("--on={place}");
                 let is_there = |test: &harness_case::suite::Test| {

@@ -9,7 +9,7 @@
 use super::support::tribunal;
 use std::fmt::Write;
 use std::path::Path;
-use targets_systems::catalogue::{Breaks, TARGETS, Target};
+use targets_bundled::catalogue::{Breaks, TARGETS, Target};
 
 const PAGE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/design/systems.md");
 
@@ -32,7 +32,7 @@ fn runs(target: &Target) -> Vec<Run> {
         return vec![Run { wrong, words: arguments.to_owned() }];
     }
     let planted = target.bugs.iter().filter(|bug| bug.breaks == Breaks::Safety);
-    let run = |bug: &targets_systems::catalogue::PlantedBug| Run {
+    let run = |bug: &targets_bundled::catalogue::PlantedBug| Run {
         wrong: format!("**Planted bug `{}`**: {}", bug.name, bug.about),
         words: format!("--bug {} {}", bug.name, bug.exposed_by.replace("--on sim ", "")),
     };

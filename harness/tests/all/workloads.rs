@@ -4,7 +4,7 @@
 use crate::support::tribunal;
 use std::fs;
 use std::path::Path;
-use targets_systems::catalogue::target;
+use targets_bundled::catalogue::target;
 use workloads::catalogue::{Workload, that_fit};
 
 /// The run that exposes a bug through this workload.

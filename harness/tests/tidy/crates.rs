@@ -19,15 +19,15 @@ const LAYERS: &[(&str, &[&str])] = &[
     ("checkers-linearizable", &["checkers-core"]),
     ("checkers-transactions", &["checkers-core"]),
     ("targets-core", &["checkers-core"]),
-    ("targets-systems", &["targets-core"]),
+    ("targets-bundled", &["targets-core"]),
     ("targets-code", &[]),
     ("targets-linux", &["targets-code", "targets-core"]),
-    ("targets-tracer", &["targets-linux"]),
+    ("targets-virtual-time", &["targets-linux"]),
     ("targets-docker", &["targets-linux"]),
     ("targets-ssh", &["targets-linux"]),
     ("targets-kubernetes", &["targets-ssh"]),
-    ("targets-clients", &["targets-tracer"]),
-    ("targets-external", &["targets-clients", "targets-docker", "targets-kubernetes"]),
+    ("targets-clients", &["targets-virtual-time"]),
+    ("targets-system-file", &["targets-clients", "targets-docker", "targets-kubernetes"]),
     ("harness-config", &[]),
     ("harness-store", &["harness-config"]),
     ("harness-control", &["harness-config"]),
@@ -47,7 +47,7 @@ const COLD: &[&str] = &[
     "harness-config",
     "harness-control",
     "targets-docker",
-    "targets-external",
+    "targets-system-file",
     "targets-kubernetes",
 ];
 
@@ -110,7 +110,7 @@ fn crates_depend_on_one_another_only_along_the_arrows() {
 #[test]
 fn a_dependency_against_the_arrows_is_refused() {
     for (package, dependency) in [
-        ("targets-systems", "targets-linux"),
+        ("targets-bundled", "targets-linux"),
         ("targets-core", "targets"),
         ("harness-run", "harness-search"),
         ("nemesis", "checkers-core"),

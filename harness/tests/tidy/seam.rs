@@ -4,7 +4,7 @@
 use super::{assert_none, files, product_code, root};
 use std::collections::BTreeSet;
 use std::fs;
-use targets_systems::catalogue::TARGETS;
+use targets_bundled::catalogue::TARGETS;
 use workloads::catalogue::WORKLOADS;
 
 const SYSTEMS: &str = "targets/systems/src/bundled";
@@ -92,6 +92,6 @@ fn no_other_file_names_a_system_or_a_workload() {
 
 #[test]
 fn a_module_is_known_by_its_whole_name() {
-    assert!(takes_from("use targets_systems::bundled::raft::Raft;", "raft"));
+    assert!(takes_from("use targets_bundled::bundled::raft::Raft;", "raft"));
     assert!(!takes_from("craft::x()", "raft") && !takes_from("a raft: wood", "raft"));
 }

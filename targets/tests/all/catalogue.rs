@@ -1,6 +1,6 @@
 //! The list of bundled systems. A unit test that named it would have all of them compiled again.
 
-use targets_systems::catalogue::TARGETS;
+use targets_bundled::catalogue::TARGETS;
 
 #[test]
 fn targets_are_listed_by_name_and_their_options_and_bugs_have_different_names() {

@@ -13,7 +13,7 @@ use targets_core::links::NodeId;
 use targets_core::remote_client::ClientOptions;
 use targets_core::seed::{Seed, Stream};
 use targets_core::system::{ClientSeat, System};
-use targets_external::{ExternalSystem, SystemConfig};
+use targets_system_file::{ExternalSystem, SystemConfig};
 
 const OPERATIONS: i64 = 400;
 

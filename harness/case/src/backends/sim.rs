@@ -8,7 +8,7 @@ use harness_config::terminal::screen::say;
 use nemesis::fault::Need;
 use nemesis::registry::{FaultType, Feature};
 use targets_core::environment::Capabilities;
-use targets_external::SystemConfig;
+use targets_system_file::SystemConfig;
 
 pub(super) struct Simulator;
 
@@ -53,7 +53,7 @@ impl Backend for Simulator {
 
     fn diagnose(&self, _: Option<&str>) -> Result<Ending, Failure> {
         say("bundled systems have no requirements");
-        if let Some(why) = targets_tracer::virtual_time::why_unavailable() {
+        if let Some(why) = targets_virtual_time::virtual_time::why_unavailable() {
             say(&format!("your own programs cannot be simulated: {why}"));
             return Ok(Ending::Unknown);
         }

@@ -347,7 +347,7 @@ impl Types {
 mod tests {
     use super::schema;
     use std::collections::BTreeSet;
-    use targets_external::SystemFile;
+    use targets_system_file::SystemFile;
 
     /// The reader lists the keys of a table when it meets an unknown one.
     #[test]

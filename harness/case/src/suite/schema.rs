@@ -2,7 +2,7 @@
 
 use super::keys::{Key, Keys, Takes, VERDICTS};
 use serde_json::{Map, Value, json};
-use targets_systems::catalogue;
+use targets_bundled::catalogue;
 
 /// The schema of a suite.
 pub fn schema() -> Value {

@@ -12,8 +12,8 @@ use std::sync::Arc;
 use targets_clients::drivers::VERSION;
 use targets_core::remote_client::ClientOptions;
 use targets_core::system::ClientSeat;
-use targets_external::SystemFile;
-use targets_external::greeting::await_answers_to;
+use targets_system_file::SystemFile;
+use targets_system_file::greeting::await_answers_to;
 
 #[derive(Debug, thiserror::Error)]
 enum WhyNotTested {
@@ -76,7 +76,7 @@ mod tests {
     use super::{VERSION, read_only_request};
     use harness_config::system_file::SystemUnderTest;
     use targets_core::interfaces::Interface;
-    use targets_external::greeting::look;
+    use targets_system_file::greeting::look;
 
     #[test]
     fn a_read_that_may_create_something_is_not_sent() {

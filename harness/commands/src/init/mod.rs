@@ -14,7 +14,7 @@ use harness_config::terminal::shell;
 use std::io::{self, BufRead, IsTerminal, Write};
 use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
-use targets_external::{SystemConfig, SystemFile};
+use targets_system_file::{SystemConfig, SystemFile};
 
 /// Asks for what no flag says, and writes the file. An old one is never replaced.
 pub(super) fn init(args: &InitArgs, flags: &InitFlags) -> Result<Ending, Failure> {

@@ -29,8 +29,8 @@ use std::time::{Duration, Instant};
 use talk::Talk;
 use targets_core::environment::{Environment as _, NodeEvent, NodeNews};
 use targets_core::links::NodeId;
-use targets_external::SystemFile;
 use targets_linux::cluster::{ClientsNetwork, Deployment, RealCluster};
+use targets_system_file::SystemFile;
 
 /// When somebody who waits is told why. By then the log of a node says what it listens on.
 const WAITS_IN_SILENCE: Duration = Duration::from_secs(6);

@@ -43,7 +43,7 @@ pub(super) fn try_queries(
             listing.error.clone().or_else(|| (listing.count() == 0).then(lacks))
         })?;
         let effects = case.system.configuration.and_then(|it| it.description.effects.as_ref());
-        if effects.is_some_and(targets_external::Effects::has_pending) {
+        if effects.is_some_and(targets_system_file::Effects::has_pending) {
             repeat("pending", start, &Query::Pending, |_| None)?;
         }
     }

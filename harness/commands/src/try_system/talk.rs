@@ -15,6 +15,7 @@ use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
+use targets_bundled::catalogue::Interface;
 use targets_clients::answer::Heard;
 use targets_clients::diagnosis;
 use targets_clients::drivers::{ClientDriver, is_for_good};
@@ -27,9 +28,8 @@ use targets_core::remote_client::ClientOptions;
 use targets_core::seed::Stream;
 use targets_core::system::ClientSeat;
 use targets_core::tap::Tap;
-use targets_external::SystemFile;
 use targets_linux::cluster::Deployment;
-use targets_systems::catalogue::Interface;
+use targets_system_file::SystemFile;
 use workloads::user_operations::UserOperations;
 
 /// How long a cluster may refuse everything: a new one has a leader to elect.
@@ -324,7 +324,7 @@ impl<'a> Talk<'a> {
         self.runtime.block_on(async {
             tokio::select! {
                 biased;
-                () = targets_external::greeting::until(&is_interrupted) => {
+                () = targets_system_file::greeting::until(&is_interrupted) => {
                     Outcome::Info("interrupted".into())
                 }
                 outcome = self.client.invoke(node, op) => outcome,

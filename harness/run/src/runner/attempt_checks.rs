@@ -11,7 +11,7 @@ use std::sync::mpsc::TryRecvError;
 use std::time::{Duration, Instant};
 use targets_core::inspection::{CommandResult, Evaluation, Query, StartQuery};
 use targets_core::secrets::mask;
-use targets_external::{Effects, PARTIAL_LISTING, is_operational_error};
+use targets_system_file::{Effects, PARTIAL_LISTING, is_operational_error};
 use tokio::time::sleep;
 
 pub(super) const POLL: Duration = Duration::from_millis(10);

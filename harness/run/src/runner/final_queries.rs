@@ -11,7 +11,7 @@ use std::collections::{BTreeSet, VecDeque};
 use std::time::Duration;
 use targets_core::inspection::{CommandResult, Evaluation, Query};
 use targets_core::secrets::{QuotationMask, mask};
-use targets_external::Effects;
+use targets_system_file::Effects;
 
 pub(super) const PAUSE: Duration = Duration::from_millis(500);
 /// A shrinking backlog, or values that working workers have passed over, are awaited for so many

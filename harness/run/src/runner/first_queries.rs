@@ -5,7 +5,7 @@ use checkers_core::service::listing::parse_line;
 use harness_case::TestCase;
 use std::collections::BTreeSet;
 use targets_core::inspection::{CommandResult, Evaluation, Query};
-use targets_external::{PARTIAL_LISTING, is_operational_error, names_failed_assertion};
+use targets_system_file::{PARTIAL_LISTING, is_operational_error, names_failed_assertion};
 
 pub(super) const VERIFY: Query = Query::Invariant { name: None, nodes: None };
 

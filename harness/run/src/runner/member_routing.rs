@@ -5,8 +5,8 @@ use checkers_core::history::model::adapter::{JOINED_CLUSTER, LEFT_CLUSTER};
 use checkers_core::history::notes::Note;
 use harness_case::TestCase;
 use std::collections::BTreeSet;
+use targets_bundled::catalogue::Interface;
 use targets_core::links::NodeId;
-use targets_systems::catalogue::Interface;
 use workloads::generator::ThreadId;
 
 #[derive(Debug, Default)]

@@ -12,9 +12,9 @@ use checkers::audit::{CHECKER, RollCall};
 use checkers_core::history::{Datum, History, Op, Outcome};
 use harness_case::TestCase;
 use std::time::Duration;
+use targets_bundled::catalogue::Interface;
 use targets_clients::maelstrom::is_missing_key;
-use targets_external::greeting::look;
-use targets_systems::catalogue::Interface;
+use targets_system_file::greeting::look;
 
 const PAUSE_NS: u64 = 100_000_000;
 

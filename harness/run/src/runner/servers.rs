@@ -6,7 +6,7 @@ use std::sync::mpsc::Receiver;
 use targets_core::inspection::{CommandResult, Query, StartQuery};
 use targets_core::links::NodeId;
 use targets_core::sim::{FaultCommands, ServerOptions};
-use targets_external::SystemFile;
+use targets_system_file::SystemFile;
 
 pub(super) fn server_options(case: &TestCase) -> ServerOptions {
     let mut options = ServerOptions::default();

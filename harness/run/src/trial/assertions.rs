@@ -7,8 +7,8 @@ use harness_case::TestCase;
 use harness_config::exit::Failure;
 use harness_store::RunDir;
 use targets_core::sim::ProgramOutput;
-use targets_external::SystemConfig;
-use targets_external::assertions::{Assertions, services_without_output};
+use targets_system_file::SystemConfig;
+use targets_system_file::assertions::{Assertions, services_without_output};
 
 /// Starts to collect, before the nodes start. Bundled systems have no such assertions.
 pub(super) fn start(case: &TestCase, run: &RunDir) -> Result<Option<Assertions>, Failure> {

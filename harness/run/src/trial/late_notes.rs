@@ -19,7 +19,7 @@ use std::io::{self, BufRead, BufReader, Read};
 use targets_clients::drivers::PROGRAM_HAS_EXITED;
 use targets_core::child_exits::ChildExits;
 use targets_core::shortage::{self, Shortage};
-use targets_external::names_failed_assertion;
+use targets_system_file::names_failed_assertion;
 
 /// Appends an event for each item, in memory and in the history's file.
 pub(super) fn append<T>(

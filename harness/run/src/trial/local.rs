@@ -235,7 +235,7 @@ pub(super) fn take_place(
     });
     warnings.warn(Reason::CleanupFailed, steps.into_iter().flat_map(|steps| steps.tear_down()));
     seen.satisfied_assertions
-        .extend(assertions.iter().flat_map(targets_external::assertions::Assertions::satisfied));
+        .extend(assertions.iter().flat_map(targets_system_file::assertions::Assertions::satisfied));
     // A run that watches no events has the file only if its repetitions must take turns.
     let takes_turns = seen.is_exclusive || seen.shared_socket.is_some();
     let written = if events.is_some() || takes_turns { seen.write(run) } else { Ok(()) };

@@ -13,7 +13,7 @@ use checkers_core::words::seconds;
 use harness_case::TestCase;
 use harness_store::{RunDir, value_paths};
 use reports::Warnings;
-use targets_external::SystemConfig;
+use targets_system_file::SystemConfig;
 
 const NOT_MARKED: &str = "this client or workload cannot mark its values, so --mark-values has \
     recorded only file operations and connections";

@@ -53,7 +53,7 @@ use nemesis::catalogue::{Entry, fault};
 use nemesis::scenario::Scenario;
 use reports::{RunFacts, Warnings};
 use std::fs::File;
-use targets_external::assertions::Assertions;
+use targets_system_file::assertions::Assertions;
 
 /// Runs a test in this process, without the faults that the site does not support.
 pub fn run_test(case: &TestCase, run: &RunDir, site: &Site) -> Result<Ending, Failure> {

@@ -20,7 +20,7 @@ use std::fs::{self, File};
 use std::io::Read;
 use targets_core::links::NodeId;
 use targets_core::sim::{ProgramOutput, Simulation};
-use targets_external::SystemConfig;
+use targets_system_file::SystemConfig;
 
 /// What a replay depends on beside `run.json`: a value or a hash for each name.
 const DEPENDENCIES_FILE: &str = "programs.json";

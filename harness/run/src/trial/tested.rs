@@ -12,7 +12,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use targets_clients::roles::TopologyNode;
 use targets_core::secrets::mask;
-use targets_external::SystemConfig;
+use targets_system_file::SystemConfig;
 
 /// Records the nodes, and returns their images or programs as one text for `run.json`. A bundled
 /// system has no such text, because it is a part of Tribunal.

@@ -11,8 +11,8 @@ use std::path::PathBuf;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Instant;
 use targets_core::links::NodeId;
-use targets_external::NodeProbe;
 use targets_linux::cluster::{Deployment, RealCluster};
+use targets_system_file::NodeProbe;
 
 pub(super) struct VictimProbes {
     probe: NodeProbe,

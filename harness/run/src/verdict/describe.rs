@@ -6,7 +6,7 @@ use harness_store::{RunDir, RunRecord};
 use nemesis::catalogue::GROUPS;
 use nemesis::registry::{self, FaultType, display_name, stored_name};
 use serde_json::{Value, json};
-use targets_systems::catalogue::{Target, all};
+use targets_bundled::catalogue::{Target, all};
 use workloads::catalogue::{Workload, that_fit};
 
 /// The thing of this name among faults, targets, workloads and checkers.

@@ -3,7 +3,7 @@
 
 use crate::state::tally::Tally;
 use serde::Serialize;
-use targets_systems::catalogue::Target;
+use targets_bundled::catalogue::Target;
 
 /// The places of one target.
 #[derive(Clone, Debug, Serialize)]
@@ -44,7 +44,7 @@ impl Coverage {
 mod tests {
     use super::Coverage;
     use crate::state::tally::{Reached, Tally};
-    use targets_systems::catalogue::{TARGETS, Target};
+    use targets_bundled::catalogue::{TARGETS, Target};
 
     #[test]
     fn a_place_is_reached_if_any_hunt_reached_it() {

@@ -318,7 +318,7 @@ impl Journal {
             .subject
             .build
             .as_ref()
-            .and(targets_systems::catalogue::target(&self.subject.system));
+            .and(targets_bundled::catalogue::target(&self.subject.system));
         let places = target.iter().flat_map(|target| target.places.iter().copied());
         places.partition(|place| self.tally.places.contains_key(*place))
     }

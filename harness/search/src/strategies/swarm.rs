@@ -28,10 +28,10 @@ use harness_config::{CaseSpec, PartialSpec};
 use nemesis::catalogue::{Class, Entry, FAULTS};
 use nemesis::registry::{self, FaultSelection, Hunted};
 use std::time::Duration;
+use targets_bundled::catalogue::{Interface, PlantedBug, Target};
 use targets_core::environment::Capabilities;
 use targets_core::seed::{Seed, Stream};
 use targets_core::system::Draw;
-use targets_systems::catalogue::{Interface, PlantedBug, Target};
 use workloads::catalogue::{that_fit, workload};
 
 /// So many cases are validated before the first one runs.

@@ -7,8 +7,8 @@ use harness_config::system_file::SystemUnderTest;
 use nemesis::catalogue::FAULTS;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
+use targets_bundled::catalogue::{Target, target};
 use targets_core::seed::Seed;
-use targets_systems::catalogue::{Target, target};
 
 fn raft() -> &'static Target {
     target("raft").expect("it is bundled")

@@ -19,8 +19,8 @@ use nemesis::registry::{FaultType, Hunted};
 use sabotage::Sabotage;
 use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicUsize, Ordering};
+use targets_bundled::catalogue::{Interface, TARGETS, Target};
 use targets_core::seed::Seed;
-use targets_systems::catalogue::{Interface, TARGETS, Target};
 use workloads::catalogue::{WORKLOADS, Workload, that_fit};
 use workloads::question::Question;
 

@@ -10,6 +10,7 @@ use serde_json::{Value, json};
 use std::cell::Cell;
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
+use targets_bundled::catalogue::{Interface, Target};
 use targets_core::environment::{
     Capabilities, Environment, EnvironmentError, LinkCounters, LinkSeen, NodeNews, ProcessSeen,
 };
@@ -18,7 +19,6 @@ use targets_core::node::{NodeConfig, NodeError};
 use targets_core::remote_client::Language;
 use targets_core::sim::{Advanced, Completion, Simulation};
 use targets_core::system::{Draw, Setup, SetupError, SimulationSpec, System};
-use targets_systems::catalogue::{Interface, Target};
 use workloads::catalogue::Workload;
 
 /// The shadow misses or repeats the updates among so many first operations.

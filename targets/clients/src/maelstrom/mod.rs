@@ -35,7 +35,7 @@ pub use node::become_node;
 pub use simulated::simulated_lines;
 pub use words::is_missing_key;
 
-use targets_tracer::servers::LINE_BYTES_MAX;
+use targets_virtual_time::servers::LINE_BYTES_MAX;
 
 /// Who speaks first on a connection on which services are.
 const SERVICES: &str = "services";

@@ -13,7 +13,7 @@ use std::collections::BTreeMap;
 use targets_core::interfaces::Interface;
 use targets_core::links::NodeId;
 use targets_core::system::SimulationSpec;
-use targets_tracer::servers::{Destination, LineProtocol, Lines};
+use targets_virtual_time::servers::{Destination, LineProtocol, Lines};
 
 #[derive(Debug)]
 struct Maelstrom {

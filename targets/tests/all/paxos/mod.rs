@@ -2,8 +2,8 @@
 
 use crate::scripts::play;
 use crate::staged::{Scenario, Staged};
+use targets_bundled::bundled::paxos::{Bug, Paxos, PaxosConfig};
 use targets_core::links::NodeId;
-use targets_systems::bundled::paxos::{Bug, Paxos, PaxosConfig};
 
 impl Staged for Paxos {
     fn config(nodes: Vec<NodeId>, bug: Option<&str>) -> PaxosConfig {

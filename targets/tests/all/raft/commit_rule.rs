@@ -1,12 +1,12 @@
 //! The commit rule, message by message: what no schedule of whole nodes can pull apart.
 
-use targets_core::interfaces::kv::KvRequest;
-use targets_core::links::NodeId;
-use targets_core::protocol::{Context, Effect, Input, Protocol, RequestId};
-use targets_systems::bundled::raft::{
+use targets_bundled::bundled::raft::{
     AppendOutcome, Body, Bug, Command, Entry, HardState, Position, Raft, RaftConfig, RaftMessage,
     RaftRecord, RaftRequest, RaftTimer, Stamp,
 };
+use targets_core::interfaces::kv::KvRequest;
+use targets_core::links::NodeId;
+use targets_core::protocol::{Context, Effect, Input, Protocol, RequestId};
 
 /// A leader of term two whose log begins with an entry of term one.
 fn leader_with_an_old_entry(bug: Option<Bug>) -> Raft {

@@ -3,10 +3,10 @@
 use crate::support::Cluster;
 use std::collections::BTreeMap;
 use std::hash::{DefaultHasher, Hash, Hasher};
+use targets_bundled::bundled::raft::{Command, Entry, Index, Raft, Term};
 use targets_core::interfaces::kv::KvRequest;
 use targets_core::links::NodeId;
 use targets_core::protocol::Note;
-use targets_systems::bundled::raft::{Command, Entry, Index, Raft, Term};
 
 /// What was seen so far.
 #[derive(Default)]

@@ -8,9 +8,9 @@ mod trial;
 
 use crate::support::World;
 use std::collections::BTreeSet;
+use targets_bundled::bundled::raft::{Bug, RaftConfig, Reads};
+use targets_bundled::catalogue::{Breaks, target};
 use targets_core::links::NodeId;
-use targets_systems::bundled::raft::{Bug, RaftConfig, Reads};
-use targets_systems::catalogue::{Breaks, target};
 use trial::{Fault, Findings, Trial};
 
 /// Everything goes wrong, often; snapshots are frequent, and one host joins and leaves.

@@ -10,10 +10,10 @@ use goldenscript::Context;
 use std::collections::BTreeMap;
 use std::error::Error;
 use std::fmt::Write as _;
+use targets_bundled::bundled::raft::{Bug, Raft, RaftConfig, RaftRequest, RaftTimer, Reads};
 use targets_core::interfaces::kv::{KvRequest, KvResponse};
 use targets_core::links::NodeId;
 use targets_core::protocol::{Note, RequestId};
-use targets_systems::bundled::raft::{Bug, Raft, RaftConfig, RaftRequest, RaftTimer, Reads};
 
 /// What a script may do. A node is written `n1`, a group of nodes `n1_n2`.
 #[derive(goldenscript::Command)]

@@ -4,11 +4,11 @@ use crate::raft::history::{Call, Op, Outcome, anomaly};
 use crate::raft::invariants::Invariants;
 use crate::support::{Cluster, MS, World};
 use std::collections::{BTreeMap, BTreeSet};
+use targets_bundled::bundled::raft::{Bug, Raft, RaftConfig, RaftRequest};
 use targets_core::interfaces::kv::{KvRequest, KvResponse};
 use targets_core::links::NodeId;
 use targets_core::protocol::{Note, RequestId};
 use targets_core::seed::{Seed, Stream};
-use targets_systems::bundled::raft::{Bug, Raft, RaftConfig, RaftRequest};
 
 const CHASE_MS: (u64, u64) = (5, 150);
 const SETTLE_MS: u64 = 3_000;

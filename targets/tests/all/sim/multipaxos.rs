@@ -5,12 +5,12 @@ use checkers_core::history::{Datum, Op, Outcome};
 use checkers_core::verdict::Verdict;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
+use targets_bundled::bundled::multipaxos::{Bug, Command, Config, MultiPaxos, Reads, Slot};
 use targets_core::environment::Environment;
 use targets_core::interfaces::Interface;
 use targets_core::links::NodeId;
 use targets_core::seed::Seed;
 use targets_core::sim::{Advanced, Calm, World, WorldSpec};
-use targets_systems::bundled::multipaxos::{Bug, Command, Config, MultiPaxos, Reads, Slot};
 
 const EVERYTHING: &[&str] = &[
     "halves",

@@ -5,11 +5,11 @@ use checkers_core::history::trace::Trace;
 use checkers_core::history::{Datum, Op, Outcome};
 use proptest::prelude::*;
 use std::time::Duration;
+use targets_bundled::bundled::raft::{Raft, RaftConfig};
 use targets_core::environment::{Clock, Disk, Environment};
 use targets_core::links::{Endpoint, Link, LinkMatrix, NodeId};
 use targets_core::seed::Seed;
 use targets_core::sim::{Advanced, Calm, Completion, World, WorldSpec};
-use targets_systems::bundled::raft::{Raft, RaftConfig};
 
 const MS: u64 = 1_000_000;
 const NODES: u8 = 3;

@@ -3,8 +3,8 @@
 use crate::sim::trial::{NODES, Trial, judge};
 use checkers_core::verdict::Verdict;
 use std::collections::BTreeSet;
+use targets_bundled::bundled::raft::{Bug, Raft, RaftConfig};
 use targets_core::links::NodeId;
-use targets_systems::bundled::raft::{Bug, Raft, RaftConfig};
 
 const EVERYTHING: &[&str] = &[
     "halves",

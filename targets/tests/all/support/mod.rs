@@ -12,13 +12,13 @@
 //! ```
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use targets_bundled::bundled::raft::{
+    Raft, RaftConfig, RaftMessage, RaftRecord, RaftRequest, RaftTimer,
+};
 use targets_core::interfaces::kv::KvResponse;
 use targets_core::links::NodeId;
 use targets_core::protocol::{Context, Effect, Input, Note, Protocol, RequestId};
 use targets_core::seed::{Seed, Stream};
-use targets_systems::bundled::raft::{
-    Raft, RaftConfig, RaftMessage, RaftRecord, RaftRequest, RaftTimer,
-};
 
 pub(crate) const MS: u64 = 1_000_000;
 

@@ -9,11 +9,11 @@
 //! on disk shows.
 
 use std::collections::BTreeSet;
+use targets_bundled::bundled::two_phase_commit::{Config, Message, Node, Record, Tick};
 use targets_core::interfaces::{Reply, Request};
 use targets_core::links::NodeId;
 use targets_core::protocol::{Context, Effect, Input, Protocol, RequestId};
 use targets_core::seed::Stream;
-use targets_systems::bundled::two_phase_commit::{Config, Message, Node, Record, Tick};
 
 pub(crate) const MS: u64 = 1_000_000;
 

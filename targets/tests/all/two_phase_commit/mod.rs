@@ -6,13 +6,13 @@ mod scenarios;
 
 use cluster::Cluster;
 use std::collections::BTreeMap;
+use targets_bundled::bundled::two_phase_commit::{Bug, Config, Phases};
 use targets_core::interfaces::bank::BankRequest;
 use targets_core::interfaces::commit::CommitRequest;
 use targets_core::interfaces::{Reply, Request, Value};
 use targets_core::links::NodeId;
 use targets_core::protocol::RequestId;
 use targets_core::seed::{Seed, Stream};
-use targets_systems::bundled::two_phase_commit::{Bug, Config, Phases};
 
 const NODES: u8 = 3;
 const ACCOUNTS: u64 = 5;

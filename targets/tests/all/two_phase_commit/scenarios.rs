@@ -2,11 +2,11 @@
 
 use super::cluster::Cluster;
 use std::collections::BTreeSet;
+use targets_bundled::bundled::two_phase_commit::{Bug, Config, Message, Phases};
 use targets_core::interfaces::bank::BankRequest;
 use targets_core::interfaces::commit::{self, CommitRequest};
 use targets_core::interfaces::{Reply, Request};
 use targets_core::links::NodeId;
-use targets_systems::bundled::two_phase_commit::{Bug, Config, Message, Phases};
 
 const N1: NodeId = NodeId(0);
 const N2: NodeId = NodeId(1);

@@ -2,8 +2,8 @@
 
 use crate::scripts::play;
 use crate::staged::{Scenario, Staged};
+use targets_bundled::bundled::viewstamped::{Bug, Config, Viewstamped};
 use targets_core::links::NodeId;
-use targets_systems::bundled::viewstamped::{Bug, Config, Viewstamped};
 
 impl Staged for Viewstamped {
     fn config(nodes: Vec<NodeId>, bug: Option<&str>) -> Config {

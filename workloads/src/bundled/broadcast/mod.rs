@@ -10,8 +10,8 @@ use crate::workload::{Phases, Settings, SettingsError, Workload};
 use checkers::invariants::{Invariant, Options};
 use checkers_core::history::{Datum, Op};
 use std::time::Duration;
+use targets_bundled::catalogue::Interface;
 use targets_core::seed::{Seed, Stream};
-use targets_systems::catalogue::Interface;
 
 /// What people are told of it, and who judges it.
 pub const WORKLOAD: Workload = Workload {

@@ -23,9 +23,9 @@ use crate::question::Question;
 use crate::workload::{Phases, Settings, SettingsError, Workload, WorkloadOption};
 use composer::{Composer, Last, Template, run};
 use std::time::Duration;
+use targets_bundled::catalogue::Interface;
 use targets_core::interfaces::commands::RUN;
 use targets_core::seed::Seed;
-use targets_systems::catalogue::Interface;
 
 /// What people are told of it, and who judges it.
 pub const WORKLOAD: Workload = Workload {

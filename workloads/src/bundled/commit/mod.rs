@@ -23,8 +23,8 @@ use crate::workload::{Phases, Settings, SettingsError, Workload};
 use checkers::invariants::{self, Invariant};
 use checkers_core::history::{Datum, Op};
 use serde_json::json;
+use targets_bundled::catalogue::Interface;
 use targets_core::seed::{Seed, Stream};
-use targets_systems::catalogue::Interface;
 
 /// What people are told of it, and who judges it.
 pub const WORKLOAD: Workload = Workload {

@@ -13,8 +13,8 @@ use crate::workload::{Phases, Settings, SettingsError, Workload, WorkloadOption}
 use checkers::invariants::{Invariant, Options};
 use checkers_core::history::{Datum, Op};
 use checkers_linearizable::Object;
+use targets_bundled::catalogue::Interface;
 use targets_core::seed::{Seed, Stream};
-use targets_systems::catalogue::Interface;
 
 /// The greatest number that is added.
 const STEP_MAX: u64 = 100;

@@ -10,9 +10,9 @@ use crate::user_operations::{UserOperations, rounds};
 use crate::workload::{Phases, Settings, SettingsError, Workload, WorkloadOption};
 use checkers_core::history::{Op, Outcome};
 use std::collections::BTreeSet;
+use targets_bundled::catalogue::Interface;
 use targets_clients::user_workload::{ANY_OPERATION, OPERATIONS_OPTION, POOLS_OPTION};
 use targets_core::seed::{Seed, Stream};
-use targets_systems::catalogue::Interface;
 
 /// What people are told of it, and who judges it.
 pub const WORKLOAD: Workload = Workload {

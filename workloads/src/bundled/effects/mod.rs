@@ -9,8 +9,8 @@ use crate::workload::{Phases, Settings, SettingsError, Workload, WorkloadOption}
 use checkers_core::history::{Datum, Op};
 use checkers_core::service::effects::{CHECKER, SUBMIT, check};
 use repeats::{Repeating, Unanswered};
+use targets_bundled::catalogue::Interface;
 use targets_core::seed::Seed;
-use targets_systems::catalogue::Interface;
 
 const REPEATS: WorkloadOption = WorkloadOption {
     name: "repeats",

@@ -9,9 +9,9 @@ use crate::keys::{KeyUse, Keys};
 use crate::question::Question;
 use crate::workload::{Phases, Settings, SettingsError, Workload, WorkloadOption};
 use checkers::invariants::check_exactly_once;
+use targets_bundled::catalogue::Interface;
 use targets_core::interfaces::topic::TopicRequest;
 use targets_core::seed::{Seed, Stream};
-use targets_systems::catalogue::Interface;
 
 /// What people are told of it, and who judges it.
 pub const WORKLOAD: Workload = Workload {

@@ -6,8 +6,8 @@ use crate::question::Question;
 use crate::workload::{Phases, Settings, SettingsError, Workload};
 use checkers::invariants::{Invariant, Options};
 use checkers_core::history::{Datum, Op};
+use targets_bundled::catalogue::Interface;
 use targets_core::seed::Seed;
-use targets_systems::catalogue::Interface;
 
 /// What people are told of it, and who judges it.
 pub const WORKLOAD: Workload = Workload {

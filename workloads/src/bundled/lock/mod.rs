@@ -36,8 +36,8 @@ use checkers::invariants::{Invariant, Options};
 use checkers_core::history::Outcome;
 use client::Client;
 use last_look::LastLook;
+use targets_bundled::catalogue::Interface;
 use targets_core::seed::{Seed, Stream};
-use targets_systems::catalogue::Interface;
 
 /// What people are told of it, and who judges it.
 pub const WORKLOAD: Workload = Workload {

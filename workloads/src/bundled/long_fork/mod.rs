@@ -11,9 +11,9 @@ use crate::txns;
 use crate::workload::{Phases, Settings, SettingsError, Workload, WorkloadOption};
 use checkers::invariants::{Invariant, Options};
 use checkers_core::history::Op;
+use targets_bundled::catalogue::Interface;
 use targets_core::interfaces::txn::{self, Micro};
 use targets_core::seed::{Seed, Stream};
-use targets_systems::catalogue::Interface;
 
 /// How many registers a group has.
 const GROUP: i64 = 3;

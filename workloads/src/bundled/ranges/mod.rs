@@ -12,8 +12,8 @@ use checkers_core::history::{Datum, History, Op};
 use checkers_core::ranges::{BATCH, CHECKER, DELETE, RangeRequest, SCAN};
 use checkers_core::verdict::{Judgement, decisive};
 use std::collections::BTreeSet;
+use targets_bundled::catalogue::Interface;
 use targets_core::seed::Seed;
-use targets_systems::catalogue::Interface;
 
 const KEYS_PER_SCAN_MAX: u32 = 40;
 /// Half of the longest request or response of most clients.

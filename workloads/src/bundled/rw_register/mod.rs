@@ -4,8 +4,8 @@ use crate::question::Question;
 use crate::txns;
 use crate::workload::{Workload, WorkloadOption};
 use checkers_transactions::Kind;
+use targets_bundled::catalogue::Interface;
 use targets_core::interfaces::txn::Micro;
-use targets_systems::catalogue::Interface;
 
 /// What people are told of it, and who judges it.
 pub const WORKLOAD: Workload = Workload {

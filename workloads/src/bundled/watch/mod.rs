@@ -10,8 +10,8 @@ mod traffic;
 use crate::question::Question;
 use crate::workload::{Phases, Settings, SettingsError, Workload, WorkloadOption};
 use checkers_core::watch::{CHECKER, FUNCTIONS, READS, check};
+use targets_bundled::catalogue::Interface;
 use targets_core::seed::Seed;
-use targets_systems::catalogue::Interface;
 
 const DELETES: WorkloadOption = frequency("deletes", "How often keys are deleted.");
 const COMPACTIONS: WorkloadOption = frequency("compactions", "How often history is discarded.");

@@ -18,9 +18,9 @@ use crate::txns;
 use crate::workload::{Phases, Settings, SettingsError, Workload, WorkloadOption};
 use checkers_core::history::{Op, Outcome};
 use checkers_transactions::Kind;
+use targets_bundled::catalogue::Interface;
 use targets_core::interfaces::txn::{self, Micro};
 use targets_core::seed::Seed;
-use targets_systems::catalogue::Interface;
 
 /// What people are told of it, and who judges it.
 pub const WORKLOAD: Workload = Workload {

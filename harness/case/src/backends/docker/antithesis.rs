@@ -22,7 +22,7 @@ use std::path::{Path, PathBuf};
 use targets_docker::commands::{self, FOLDER};
 use targets_docker::engine::Engine;
 use targets_docker::{Prepared, compose};
-use targets_external::SystemConfig;
+use targets_system_file::SystemConfig;
 
 /// How many commands run at once, unless the command line says something else. Each is a program,
 /// and most ask the system as fast as they can.

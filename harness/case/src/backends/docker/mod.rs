@@ -50,8 +50,8 @@ use targets_docker::compose::{self, ComposeError};
 use targets_docker::engine::{Engine, EngineError};
 use targets_docker::outer::{Controller, Ended, Errand};
 use targets_docker::{Own, Prepared, RUN_LABEL, doctor, end_own_run, end_run};
-use targets_external::SystemFile;
 use targets_linux::cluster::Deployment;
+use targets_system_file::SystemFile;
 
 /// How long a run that nobody waits for may take to end by itself.
 const SAVED_WITHIN: Duration = Duration::from_millis(1200);

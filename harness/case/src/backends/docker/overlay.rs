@@ -14,7 +14,7 @@ use std::path::{Path, PathBuf};
 use targets_docker::copies::{below, original_on_host};
 use targets_docker::project::Volume;
 use targets_docker::{HostPaths, compose, gate};
-use targets_external::assertions::{MOUNT_POINT, variables};
+use targets_system_file::assertions::{MOUNT_POINT, variables};
 
 /// What the overlay needs to know about a container that Compose has created without it.
 #[derive(Debug, Serialize, Deserialize)]

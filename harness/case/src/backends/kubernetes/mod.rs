@@ -23,11 +23,11 @@ use std::path::Path;
 use std::sync::Arc;
 use targets_core::environment::Capabilities;
 use targets_core::seed::Seed;
-use targets_external::{SystemConfig, SystemFile};
 use targets_kubernetes::{
     Access, BundledPods, Deletion, KubernetesError, Right, Workload, WorkloadSpec,
 };
 use targets_linux::cluster::{Deployment, NODE_PORT};
+use targets_system_file::{SystemConfig, SystemFile};
 
 pub(super) struct Kubernetes;
 

@@ -6,9 +6,9 @@ use harness_config::exit::Failure;
 use harness_config::system_file::SystemUnderTest;
 use targets_clients::roles::Topology;
 use targets_core::links::NodeId;
-use targets_external::SystemConfig;
 use targets_kubernetes::{PodSelector, SelectedPod, SelectionOptions};
 use targets_linux::cluster::NODE_PORT;
+use targets_system_file::SystemConfig;
 
 const PODS_MAX: usize = checkers_core::CLUSTER_NODES_MAX as usize;
 

@@ -12,7 +12,7 @@ use targets_core::address_book::AddressBook;
 use targets_core::client::Client;
 use targets_core::interfaces::Interface;
 use targets_core::links::NodeId;
-use targets_external::SystemFile;
+use targets_system_file::SystemFile;
 
 const DOCUMENT_BYTES_MAX: u64 = 16 << 20;
 const REDIS_TIMEOUT: Duration = Duration::from_secs(10);

@@ -3,7 +3,7 @@
 use super::{Api, ApiError, openapi, redis};
 use serde_json::{Value, json};
 use targets_core::seed::{Seed, Stream};
-use targets_external::SystemFile;
+use targets_system_file::SystemFile;
 
 /// The tables and the notes, which have to make a valid system file.
 fn written(api: Api, client: &str) -> Result<(String, String), ApiError> {

@@ -7,7 +7,7 @@ use harness_case::cli::invocation::InitFlags;
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
 use targets_core::user_input::unknown_name;
-use targets_external::SystemFile;
+use targets_system_file::SystemFile;
 
 /// Debuggers and SSH, which a project for development publishes beside its API.
 const OTHER_PORTS: [u16; 7] = [22, 2345, 5005, 5678, 9003, 9229, 9230];

@@ -4,7 +4,7 @@ use super::describe;
 use harness_case::backends::docker::compose_file::ComposeService;
 use harness_case::cli::invocation::{Action, Invocation};
 use std::path::Path;
-use targets_external::SystemFile;
+use targets_system_file::SystemFile;
 
 /// From `NAME IMAGE WORD...`, where a word is a port, `>DEPENDENCY`, a variable or an argument.
 fn service(line: &str) -> ComposeService {

@@ -9,7 +9,7 @@ use checkers_core::history::model::Moment;
 use checkers_core::reason::Reason;
 use checkers_core::service::Record;
 use checkers_core::verdict::Evidence;
-use targets_external::SystemConfig;
+use targets_system_file::SystemConfig;
 
 const LINEARIZABLE: &str = "linearizable";
 

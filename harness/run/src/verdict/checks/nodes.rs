@@ -5,7 +5,7 @@ use crate::verdict::claims::served_functions;
 use crate::verdict::run_checks::disk_faults;
 
 pub(super) fn elections(run: &Run<'_>) -> Option<CheckResult> {
-    targets_systems::catalogue::target(run.claims.target).filter(|target| target.elects)?;
+    targets_bundled::catalogue::target(run.claims.target).filter(|target| target.elects)?;
     let (functions, reads) = (served_functions(run.claims), run.claims.workload.looks);
     let changes = Vec::from_iter(functions.iter().copied().filter(|f| !reads.contains(f)));
     let changes = if changes.is_empty() { &functions } else { &changes };

@@ -9,9 +9,9 @@ use harness_case::{CaseDraft, TestCase};
 use harness_config::exit::Failure;
 use harness_config::{CaseSpec, PartialSpec};
 use std::time::Duration;
+use targets_bundled::catalogue::Interface;
 use targets_clients::drivers::SqlForms;
 use targets_core::seed::{Seed, Stream};
-use targets_systems::catalogue::Interface;
 use workloads::catalogue::{WorkloadOption, that_fit};
 
 /// The most operations per second that a case gets.

@@ -28,8 +28,8 @@ use targets_core::system::{ClientSeat, SimulationSpec, System};
 use targets_core::{node_names, threads};
 use targets_linux::cluster::{NODE_PORT, NodeCommand, NodeShell};
 use targets_linux::namespace::address;
-use targets_tracer::servers::messages::{Notice, Order, json_line};
-use targets_tracer::virtual_time::DATA_DIRECTORY;
+use targets_virtual_time::servers::messages::{Notice, Order, json_line};
+use targets_virtual_time::virtual_time::DATA_DIRECTORY;
 use tokio::io::{AsyncBufReadExt, BufReader};
 use tokio::net::unix::pipe;
 

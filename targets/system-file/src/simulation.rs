@@ -17,8 +17,8 @@ use targets_core::node_settings::NodeSettings;
 use targets_core::simulation::Simulation;
 use targets_core::system::SimulationSpec;
 use targets_linux::namespace::address;
-use targets_tracer::servers::{self, Launcher, Launches, Lines, ServerWorld, Transport};
-use targets_tracer::virtual_time::{ASSERTIONS, DATA_DIRECTORY, Launch, ProcessSpec};
+use targets_virtual_time::servers::{self, Launcher, Launches, Lines, ServerWorld, Transport};
+use targets_virtual_time::virtual_time::{ASSERTIONS, DATA_DIRECTORY, Launch, ProcessSpec};
 
 /// Any other variable of the user's shell would make a replay depend on that shell.
 const INHERITED: [&str; 2] = ["HOME", "PATH"];
