@@ -54,6 +54,8 @@ pub struct Roster {
     pub stops_on_skew: bool,
     /// Whether faults cannot reach the links between clients and nodes, and leave them alone.
     pub spares_clients: bool,
+    /// The outsiders that are declared not to be relays.
+    pub monitors: Vec<String>,
     /// How many of the first nodes the clients connect to, if not all.
     pub client_nodes: Option<u8>,
     /// Whether nodes have no way to talk but the links, as with Maelstrom. A partition then counts

@@ -210,7 +210,8 @@ impl Reason {
             }
             Self::CutBypassed => {
                 "The message names the path. Let the nodes talk to each other directly over the \
-                 network. On SSH hosts, add the port to `ports`."
+                 network, or make a relay a node. If it passes nothing on, list it in `monitors`. \
+                 On SSH hosts, add the port to `ports`."
             }
             Self::KeptAnswering => {
                 "Correct `runs` or `start`, so that faults hit the server and not a wrapper."

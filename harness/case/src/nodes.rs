@@ -122,7 +122,8 @@ pub(super) fn roster(config: Option<&SystemConfig>, spec: &CaseSpec) -> Roster {
     roster.restarts_crashed = spec.restart_crashed || roster.stops_on_skew;
     roster.alternates_error_responses = spec.opening;
     roster.has_single_channel = file.is_some_and(|file| file.system.speaks.is_some());
-    if let Some(SystemFile { cluster, .. }) = file {
+    if let Some(SystemFile { system, cluster, .. }) = file {
+        roster.monitors.clone_from(&system.monitors);
         let unnamed = (!cluster.verify.is_empty()).then(String::new);
         roster.invariants = cluster.assert.keys().cloned().chain(unnamed).collect();
     }

@@ -81,7 +81,9 @@ impl Cluster<'_> {
         if !self.roster.is_users_system || self.effective().touched().all(|(.., link)| !link.drop) {
             return;
         }
-        let crossings = self.environment.take_crossings();
+        let mut crossings = self.environment.take_crossings();
+        crossings
+            .retain(|it| it.relay.as_ref().is_none_or(|name| !self.roster.monitors.contains(name)));
         for links in self.active.iter_mut().map(|active| &mut active.links) {
             let is_cut = |it: &&Crossing| {
                 links.layer.as_ref().is_some_and(|layer| layer.link(it.from, it.to).drop)
@@ -96,7 +98,7 @@ impl Cluster<'_> {
         if self[id].links.layer.is_some() {
             self.collect_crossings();
         }
-        let Some(Crossing { from, to, path }) = self[id].links.crossing.take() else {
+        let Some(Crossing { from, to, path, .. }) = self[id].links.crossing.take() else {
             return self.refute_if_idle(id);
         };
         let text = format!("{from} still reached {to}, by {path}");

@@ -38,6 +38,9 @@ pub struct Start {
     /// Which of its services are the nodes.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub services: Vec<String>,
+    /// The names or addresses of outsiders that call nodes only on their own behalf.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub monitors: Vec<String>,
     /// Its processes on SSH hosts or its Kubernetes pods, if it runs already, instead of a command.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub runs: Option<String>,

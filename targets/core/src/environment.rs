@@ -248,6 +248,8 @@ pub struct Crossing {
     pub to: Endpoint,
     /// The way that it took, for people.
     pub path: String,
+    /// The outsider that delivered it, by its name or its address, if it was relayed.
+    pub relay: Option<String>,
 }
 
 /// Something that a node did by itself.

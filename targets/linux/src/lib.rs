@@ -8,6 +8,7 @@
 //!   filter      transactions with the kernel's packet filter
 //!   ip_packet   the headers of a packet; interfaces: the addresses of a namespace
 //!   probe       real packets over every link, to observe what it does
+//!   relays      outsiders through which nodes get past a cut
 //!   clock       clock skew for a process
 //!   disk        a file system that loses what was not synced
 //!   nursery     the thread that forks nodes; relatives: the processes that they start
@@ -37,11 +38,12 @@ mod process_sockets;
 pub mod process_stat;
 pub mod refusal;
 pub(crate) mod relatives;
-mod socket_reset;
+pub mod relays;
 pub mod switch;
 pub mod sys;
+mod tcp_sockets;
 mod unix_sockets;
 
 pub use clock::may_have_missed_syncs;
 pub use process_events::receives_process_events;
-pub use process_sockets::connected_socket_files;
+pub use process_sockets::{connected_socket_files, socket_inodes};

@@ -81,7 +81,8 @@ fn parse_connected_file(line: &str) -> Option<PathBuf> {
     (state == UNIX_CONNECTED).then(|| format!("/{path}").into())
 }
 
-pub(crate) fn socket_inodes(process: i32) -> BTreeSet<u64> {
+/// The inodes of the sockets that a process holds.
+pub fn socket_inodes(process: i32) -> BTreeSet<u64> {
     let descriptors = fs::read_dir(format!("/proc/{process}/fd")).into_iter().flatten().flatten();
     let inode = |descriptor: fs::DirEntry| {
         let target = fs::read_link(descriptor.path()).ok()?;

@@ -198,13 +198,31 @@ fn socket_for_packets(
         .map_err(|errno| ("setting PACKET_VNET_HDR", errno))?;
     set(&fd, libc::SOL_PACKET, libc::PACKET_IGNORE_OUTGOING, (!hears_outgoing).into())
         .map_err(|errno| ("setting PACKET_IGNORE_OUTGOING (Linux 4.20)", errno))?;
-    // An ordinary user may not force a large buffer, but may ask for what the system allows.
-    if set(&fd, libc::SOL_SOCKET, libc::SO_RCVBUFFORCE, RECEIVE_BUFFER_BYTES).is_err() {
-        set(&fd, libc::SOL_SOCKET, libc::SO_RCVBUF, RECEIVE_BUFFER_BYTES)
-            .map_err(|errno| ("setting its buffer", errno))?;
-    }
+    enlarge_receive_buffer(&fd).map_err(|errno| ("setting its buffer", errno))?;
     bind_to_interface(&fd, interface_index, protocol).map_err(|errno| ("binding it", errno))?;
     Ok(fd)
+}
+
+/// A packet socket that hears every interface in both directions, from the network header on, with
+/// the time at which each packet passed.
+pub(crate) fn stamping_packet_socket() -> Result<OwnedFd, Errno> {
+    let (flags, protocol) = (SockFlag::SOCK_CLOEXEC, nix::sys::socket::SockProtocol::EthAll);
+    let fd = socket(AddressFamily::Packet, SockType::Datagram, flags, protocol)?;
+    set(&fd, libc::SOL_SOCKET, libc::SO_TIMESTAMPNS, 1)?;
+    enlarge_receive_buffer(&fd)?;
+    Ok(fd)
+}
+
+/// An ordinary user may not force a large buffer, but may ask for what the system allows.
+fn enlarge_receive_buffer(socket: &OwnedFd) -> Result<(), Errno> {
+    set(socket, libc::SOL_SOCKET, libc::SO_RCVBUFFORCE, RECEIVE_BUFFER_BYTES)
+        .or_else(|_| set(socket, libc::SOL_SOCKET, libc::SO_RCVBUF, RECEIVE_BUFFER_BYTES))
+}
+
+/// Unlike an `Instant`, it can be compared with the times that other processes report.
+pub fn monotonic_ns() -> u64 {
+    let now = nix::time::ClockId::CLOCK_MONOTONIC.now().expect("every Linux has this clock");
+    std::time::Duration::from(now).as_nanos() as u64
 }
 
 /// Packets that the kernel dropped because the port's buffer was full, since the last call.

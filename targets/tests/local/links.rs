@@ -24,14 +24,21 @@ fn whole(seen: &LinkSeen) -> bool {
 
 pub(crate) fn clear_links_pass_everything(enclosed: Enclosed, folder: &Path) {
     let mut local = build(5, enclosed, folder);
-    let seen = local.probe_links(10, ROUND).unwrap();
-    assert_eq!(seen.len(), 30, "five nodes and the clients, each to all others");
-    for link in &seen {
-        assert!(whole(link) && link.sent == 10 && link.delay_us.is_some(), "{link:?}");
-        let counters = local.link_counters(link.from, link.to);
-        // The switch also carries the few multicast frames with which IPv6 introduces a host.
-        assert_eq!((counters.passed < 10, counters.dropped), (is_offloaded(), 0), "{counters:?}");
-    }
+    let switched = if is_offloaded() { 0 } else { 10 };
+    let mut passed = std::collections::BTreeMap::new();
+    let mut count_round = || {
+        let seen = local.probe_links(10, ROUND).unwrap();
+        assert_eq!(seen.len(), 30, "five nodes and the clients, each to all others");
+        Vec::from_iter(seen.iter().map(|link| {
+            assert!(whole(link) && link.sent == 10 && link.delay_us.is_some(), "{link:?}");
+            let counters = local.link_counters(link.from, link.to);
+            assert_eq!(counters.dropped, 0, "{link:?}");
+            counters.passed - passed.insert((link.from, link.to), counters.passed).unwrap_or(0)
+        }))
+    };
+    // Some rounds also have the few multicast frames with which IPv6 introduces a host.
+    let rounds = Vec::from_iter((0..20).map(|_| count_round()));
+    assert!(rounds.contains(&vec![switched; 30]), "{rounds:?}");
     assert_eq!(local.switch_overflows(), 0);
 }
 

@@ -81,6 +81,7 @@ impl Types {
             ),
             ("compose", text, "A Compose file, instead of start"),
             ("services", texts, "The Compose services that serve clients"),
+            ("monitors", texts, "The outsiders that call nodes only on their own behalf"),
             ("runs", text, "An existing service on SSH hosts, such as unit:etcd"),
             ("restart", text, "The command that restarts that service"),
             ("speaks", &json!({ "enum": ["maelstrom"] }), "The protocol of the nodes"),

@@ -111,6 +111,10 @@ exec(open("/app/witness.py").read())
 /// Runs a cut of y from x in this project.
 fn cut_for_a_while(directory: &Path, project: &Value) -> (i32, String) {
     write_project(directory, project);
+    cut_written_project(directory)
+}
+
+fn cut_written_project(directory: &Path) -> (i32, String) {
     let script = format!(
         "sleep 2; {0} do 'cut y from x'; sleep 1; {0} do heal",
         env!("CARGO_BIN_EXE_tribunal")
@@ -124,37 +128,31 @@ fn a_relay_across_a_cut_makes_the_run_unknown_and_a_shared_service_does_not() {
         return;
     }
     let (image, directory) = (Image::make("relay"), tempfile::tempdir().unwrap());
-    let node = r#"
-import contextlib, itertools, socket, threading, time
-def heartbeats():
-    out = socket.socket(socket.AF_INET, socket.SOCK_DGRAM)
-    for number in itertools.count():
-        for peer in "x", "middle":
-            with contextlib.suppress(OSError):
-                out.sendto(b"beat %d" % number, (peer, 7946))
-        time.sleep(0.05)
-threading.Thread(target=heartbeats, daemon=True).start()
-exec(open("/app/witness.py").read())
-"#;
-    let middle = r#"
-import contextlib, socket, sys
-ear = socket.socket(socket.AF_INET, socket.SOCK_DGRAM)
-ear.bind(("", 7946))
-while True:
-    with contextlib.suppress(OSError):
-        data = ear.recv(99)
-        ear.sendto(data if sys.argv[1] == "relay" else b"news " + data, ("x", 7946))
-"#;
-    std::fs::write(directory.path().join("node.py"), node).unwrap();
-    std::fs::write(directory.path().join("middle.py"), middle).unwrap();
-    for (kind, expected) in [("relay", 2), ("service", 0)] {
+    let directory = directory.path();
+    std::fs::write(directory.join("outsiders.py"), include_str!("../../own/outsiders.py")).unwrap();
+    let command = |words: &str| format!("{} /app/outsiders.py {words}", image.python);
+    for (front, monitors, path) in [
+        ("relay back", "[]", Some("front and back")),
+        ("collector x", "[]", None),
+        ("sink x", "['back']", Some("front")),
+        ("sink x", "['front']", None),
+    ] {
         let mut project = project(&image);
-        project["services"]["middle"] = project["services"]["x"].clone();
-        project["services"]["middle"]["command"] = json!([image.python, "/app/middle.py", kind]);
-        project["services"]["y"]["command"][1] = "/app/node.py".into();
-        let (code, text) = cut_for_a_while(directory.path(), &project);
-        assert_eq!(code, expected, "{text}");
-        assert_eq!(text.contains("y still reached x, by a relay"), kind == "relay", "{text}");
+        for (name, words) in [
+            ("x", "node y front x"),
+            ("y", "node x front y"),
+            ("front", front),
+            ("back", "relay x"),
+        ] {
+            project["services"][name] = project["services"]["z"].clone();
+            project["services"][name]["command"] = command(words).into();
+        }
+        write_project(directory, &project);
+        describe(directory, &format!("monitors = {monitors}\n{SERVICES}"));
+        let (code, text) = cut_written_project(directory);
+        assert_eq!(code, if path.is_some() { 2 } else { 0 }, "{text}");
+        let message = format!("y still reached x, by a relay through {}", path.unwrap_or_default());
+        assert_eq!(text.contains(&message), path.is_some(), "{text}");
     }
 }
 
@@ -176,4 +174,12 @@ fn a_socket_in_a_shared_volume_is_a_way_around_a_cut() {
     }
     let (code, text) = cut_for_a_while(directory.path(), &project);
     assert!(code == 2 && text.contains("by the Unix socket /own/s"), "{text}");
+
+    // The peer could open the file, but only its owner does.
+    for (name, place) in [("x", "/own"), ("y", "/peer")] {
+        project["services"][name]["command"] =
+            json!([image.python, "/app/peer.py", name, "own", place, place]);
+    }
+    let (code, text) = cut_for_a_while(directory.path(), &project);
+    assert_eq!(code, 0, "{text}");
 }

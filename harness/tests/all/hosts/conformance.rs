@@ -189,3 +189,17 @@ fn what_is_sent_from_a_new_address_before_it_is_cut_makes_the_run_unknown() {
     let (code, text) = isolate_first_during(&staging, &gain);
     assert!(code == 2 && text.contains("by UDP from 10.97.0.2"), "{text}");
 }
+
+#[test]
+fn a_relay_on_another_machine_makes_the_run_unknown_and_a_shared_service_does_not() {
+    for (kind, expected) in [("relay", 2), ("collector", 0)] {
+        let Some(mut staging) = set_up("faults = ['links']") else { return };
+        ip(&format!("-n {} addr add 10.98.0.9/24 dev br0", namespace(BRIDGE)));
+        staging.write("outsiders.py", include_str!("../../own/outsiders.py"));
+        staging.start_server(BRIDGE, &format!("python3 outsiders.py {kind} 10.98.0.3"));
+        staging.start_services("outsiders.py node 10.98.0.3 10.98.0.9");
+        let (code, text) = isolate_first_during(&staging, "true");
+        assert_eq!(code, expected, "{text}");
+        assert_eq!(text.contains("by a relay through 10.98.0.9"), kind == "relay", "{text}");
+    }
+}

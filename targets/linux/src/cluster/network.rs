@@ -3,7 +3,7 @@
 use super::{ClusterError, ClusterSpec, NODE_PORT};
 use crate::probe::Prober;
 use crate::switch::{Cables, Switch};
-use crate::{namespace, socket_reset};
+use crate::{namespace, tcp_sockets};
 use std::net::SocketAddr;
 use std::os::fd::{AsFd, OwnedFd};
 use std::path::PathBuf;
@@ -179,7 +179,7 @@ impl Network for SwitchedNetwork {
                 Ok(())
             }
             NodeStacks::Sandboxes(namespaces) => {
-                namespace::run_in(namespaces[position].as_fd(), socket_reset::destroy_tcp_sockets)
+                namespace::run_in(namespaces[position].as_fd(), tcp_sockets::destroy_all)
             }
             NodeStacks::OfEachStart => Ok(()),
         }

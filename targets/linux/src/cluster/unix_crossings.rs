@@ -46,7 +46,7 @@ struct WatchedFile {
 struct Peer {
     node: NodeId,
     updates_access_time: bool,
-    /// Only a local node has mounts that are the run's to change.
+    /// Nothing if its mounts are not the run's to change.
     lookups: Option<LookupWatch>,
 }
 
@@ -111,8 +111,8 @@ impl RealCluster {
             self.cuts_between(node, owner).next()?;
             let (path, updates_access_time) = file.path_for(process)?;
             self.socket_watch.own_paths.get(&node).filter(|own| !own.contains(&path))?;
-            let start = |_| LookupWatch::start(process, listing.processes[&owner], &path).ok();
-            let lookups = self.nodes[usize::from(node.0)].child().and_then(start);
+            let start = || LookupWatch::start(process, listing.processes[&owner], &path).ok();
+            let lookups = self.nodes[usize::from(node.0)].has_own_mounts().then(start).flatten();
             Some(Peer { node, updates_access_time, lookups })
         };
         listing.processes.iter().filter_map(watch).collect()
@@ -159,8 +159,12 @@ impl RealCluster {
     fn note_socket_use(&mut self, caller: NodeId, owner: NodeId, file: &Path) {
         let path = format!("the Unix socket {}", file.display());
         let cuts = self.cuts_between(caller, owner);
-        let crossings =
-            Vec::from_iter(cuts.map(|(from, to)| Crossing { from, to, path: path.clone() }));
+        let crossings = Vec::from_iter(cuts.map(|(from, to)| Crossing {
+            from,
+            to,
+            path: path.clone(),
+            relay: None,
+        }));
         self.socket_watch.crossings.extend(crossings);
     }
 

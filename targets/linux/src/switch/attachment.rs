@@ -23,9 +23,9 @@ pub struct Directory {
 pub struct Attachment {
     pub(super) cables: Vec<Cable>,
     /// The addresses of all its interfaces.
-    pub(super) addresses: Vec<IpAddr>,
+    pub addresses: Vec<IpAddr>,
     /// The addresses of this machine that lead to it, each with its IP protocol.
-    pub(super) published: Vec<(u8, SocketAddr)>,
+    pub published: Vec<(u8, SocketAddr)>,
 }
 
 /// A veth pair between a container and a bridge.

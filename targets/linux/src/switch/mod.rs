@@ -15,7 +15,7 @@ pub mod attachment;
 mod fabric;
 mod offload;
 pub(crate) mod packet;
-mod relays;
+
 pub mod table;
 pub mod taps;
 mod tcp;
@@ -30,8 +30,8 @@ use fabric::{Counters, Fabric, Offered};
 use nix::errno::Errno;
 use nix::poll::{PollFd, PollFlags, ppoll};
 
+use crate::sys::monotonic_ns;
 use nix::sys::time::{TimeSpec, TimeValLike};
-use nix::time::ClockId;
 use offload::Offload;
 use std::io::{Read, Write};
 use std::os::fd::AsFd;
@@ -40,7 +40,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::mpsc::{Receiver, Sender, SyncSender, channel, sync_channel};
 use std::thread::JoinHandle;
-use std::time::{Duration, Instant};
+use std::time::Instant;
 use targets_core::connections::{
     Call, ConnectionFault, Decision, Hits, InterceptionState, Interceptor,
 };
@@ -530,10 +530,4 @@ impl Rim {
     fn now_ns(&self) -> u64 {
         monotonic_ns() - self.started_ns
     }
-}
-
-/// Unlike an `Instant`, it can be compared with the times that other processes report.
-fn monotonic_ns() -> u64 {
-    let now = ClockId::CLOCK_MONOTONIC.now().expect("Linux has a monotonic clock");
-    Duration::from(now).as_nanos() as u64
 }

@@ -18,7 +18,7 @@
 
 use super::attachment::{Attachment, Cable, Directory};
 use super::packet::{self, ARP, Ethernet, VNET_HEADER_BYTES};
-use super::relays::{NodeSet, Relays};
+
 use super::table::{Contents, Table};
 use super::wire::{Way, Wire};
 use crate::ip_packet::IpPacket;
@@ -48,7 +48,6 @@ pub struct Taps {
     /// The links that nothing may pass, with the moment from which that is certain.
     cut_since: BTreeMap<(usize, usize), Instant>,
     crossings: BTreeMap<(usize, usize), String>,
-    relays: Relays,
 }
 
 impl Taps {
@@ -62,7 +61,6 @@ impl Taps {
             matrix: LinkMatrix::clear(nodes),
             cut_since: BTreeMap::new(),
             crossings: BTreeMap::new(),
-            relays: Relays::default(),
         })
     }
 
@@ -124,30 +122,12 @@ impl Taps {
         addressed.map(|(position, _)| position).chain(published).collect()
     }
 
-    /// The endpoints whose links to this one are certainly cut by now.
-    fn cut_off_from(&self, to: usize) -> NodeSet {
-        let now = Instant::now();
-        let cuts = self.cut_since.iter().filter(|(link, since)| link.1 == to && now > **since);
-        cuts.fold(0, |set, ((from, _), _)| set | 1 << from)
-    }
-
-    /// Whether what a node exchanges with outsiders may be relayed across a cut.
-    fn watches_relays(&self, position: usize) -> bool {
-        !self.cut_since.is_empty() && self.endpoint(position) != Endpoint::Clients
-    }
-
     fn note_arrival(&mut self, to: usize, ip: IpPacket<'_>) {
         let published = ip.flow().and_then(|it| self.publisher(it.protocol, it.from));
-        match published.or_else(|| self.find(|it| it.addresses.contains(&ip.source))) {
-            Some(from)
-                if self.cut_since.get(&(from, to)).is_some_and(|it| Instant::now() > *it) =>
-            {
-                self.crossings.entry((from, to)).or_insert_with(|| ip.ends().to_string());
-            }
-            None if self.watches_relays(to) => {
-                self.relays.note_arrival(to, self.cut_off_from(to), &ip);
-            }
-            _ => {}
+        if let Some(from) = published.or_else(|| self.find(|it| it.addresses.contains(&ip.source)))
+            && self.cut_since.get(&(from, to)).is_some_and(|it| Instant::now() > *it)
+        {
+            self.crossings.entry((from, to)).or_insert_with(|| ip.ends().to_string());
         }
     }
 
@@ -202,9 +182,6 @@ impl Wire for Taps {
                 (self.publisher(flow.protocol, flow.from)?, vec![to])
             }
         };
-        if let Some(ip) = ip.filter(|_| receivers.is_empty() && self.watches_relays(from)) {
-            self.relays.note_sent(from, &ip);
-        }
         let is_taken =
             |to: &usize| !self.matrix.link(self.endpoint(from), self.endpoint(*to)).is_clear();
         Some(Way::new(from, receivers.into_iter().filter(is_taken)))
@@ -227,9 +204,7 @@ impl Wire for Taps {
         for link in cuts(carried) {
             self.cut_since.entry(link).or_insert(since);
         }
-        if self.cut_since.is_empty() {
-            self.relays = Relays::default();
-        }
+
         if carried.touched().next().is_none() {
             self.tapped.clear();
             self.inputs.clear();
@@ -245,15 +220,14 @@ impl Wire for Taps {
     }
 
     fn take_crossings(&mut self) -> Vec<Crossing> {
-        let relayed = std::mem::take(&mut self.relays).crossings().into_iter();
-        let relayed = relayed.map(|(link, flow)| (link, format!("a relay, as {flow}")));
-        let crossings = std::mem::take(&mut self.crossings).into_iter().chain(relayed);
+        let crossings = std::mem::take(&mut self.crossings);
         let crossing = |((from, to), path)| Crossing {
             from: self.endpoint(from),
             to: self.endpoint(to),
             path,
+            relay: None,
         };
-        crossings.map(crossing).collect()
+        crossings.into_iter().map(crossing).collect()
     }
 }
 

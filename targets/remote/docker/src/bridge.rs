@@ -3,8 +3,9 @@
 //! A container that is started again comes back through new ports, perhaps under another address.
 //! This module learns from the engine who is where, for the [taps](targets_linux::switch::taps).
 
-use crate::compose::Services;
+use crate::compose::{self, Services};
 use crate::engine::{Engine, EngineError};
+use crate::relay_watch::{RelayWatch, Role};
 use serde_json::Value;
 use std::collections::BTreeSet;
 use std::fs::File;
@@ -14,7 +15,8 @@ use std::os::fd::{AsFd, OwnedFd};
 use std::sync::Arc;
 use std::sync::mpsc::{Receiver, channel};
 use std::time::{Duration, Instant};
-use targets_core::links::NodeId;
+use targets_core::environment::Crossing;
+use targets_core::links::{LinkMatrix, NodeId};
 use targets_core::threads;
 use targets_linux::cluster::{ClusterError, NODE_PORT};
 use targets_linux::interfaces::own_addresses;
@@ -50,6 +52,7 @@ pub(crate) struct Bridge {
     networks: BTreeSet<String>,
     /// The containers to which something has happened, and the networks that somebody has joined.
     events: Receiver<Event>,
+    relays: RelayWatch,
 }
 
 #[derive(Debug)]
@@ -97,6 +100,7 @@ impl Bridge {
             directory: Directory::default(),
             networks: BTreeSet::new(),
             events,
+            relays: RelayWatch::default(),
         };
         let clients = bridge
             .locate(&services.clients)
@@ -119,7 +123,10 @@ impl Bridge {
         let Located { address, namespace, attachment, probe } =
             self.locate(&self.services.nodes[position]).map_err(|error| error.to_string())?;
         self.directory.endpoints[position] = Some(Arc::new(attachment));
-        self.learn_others().map_err(|error| error.to_string())?;
+        let id = &self.services.nodes[position];
+        let added =
+            namespace.try_clone().and_then(|it| self.relays.add(id, Role::Node(position), it));
+        added.and_then(|()| self.learn_others()).map_err(|error| error.to_string())?;
         // From within the node's own network, where no fault is in the way.
         let waits = move || {
             if port == 0 {
@@ -144,9 +151,20 @@ impl Bridge {
 
     /// A node is away: its addresses are nobody's, or soon somebody else's.
     pub(crate) fn lose(&mut self, node: NodeId) {
+        self.relays.remove(&self.services.nodes[usize::from(node.0)]);
         if let Some(attachment) = &mut self.directory.endpoints[usize::from(node.0)] {
             *attachment = Arc::new(attachment.without_cables());
         }
+    }
+
+    /// Watches for relays while these links separate nodes.
+    pub(crate) fn watch_relays(&mut self, matrix: &LinkMatrix) -> io::Result<()> {
+        self.relays.set_links(matrix);
+        self.relays.start_watches(&self.directory)
+    }
+
+    pub(crate) fn take_relayed_crossings(&mut self) -> Vec<Crossing> {
+        self.relays.take_crossings(&self.directory)
     }
 
     /// Who is where.
@@ -191,21 +209,27 @@ impl Bridge {
     }
 
     /// Learns who else is in the networks. Nodes hear them although another node is away.
-    fn learn_others(&mut self) -> Result<(), EngineError> {
+    fn learn_others(&mut self) -> io::Result<()> {
         let mut others = BTreeSet::new();
         for id in &self.networks {
-            let network = self.engine.network(id)?;
+            let network = self.engine.network(id).map_err(io::Error::other)?;
             others.extend(
                 network["Containers"].as_object().into_iter().flat_map(|it| it.keys().cloned()),
             );
         }
         others.retain(|id| !self.services.nodes.contains(id) && *id != self.services.clients);
+        self.directory.other_ports.clear();
         // One that cannot be inspected has ended.
-        let ports = |id: &String| {
-            bridge_ports(namespace_of(&self.engine.inspect(id).ok()?).ok()?.as_fd()).ok()
-        };
-        self.directory.other_ports = others.iter().filter_map(ports).flatten().collect();
-        Ok(())
+        for id in &others {
+            let Ok(container) = self.engine.inspect(id) else { continue };
+            let Ok(namespace) = namespace_of(&container) else { continue };
+            self.directory.other_ports.extend(bridge_ports(namespace.as_fd()).unwrap_or_default());
+            if let Some(service) = compose::service_in(&self.services.project, &container["Config"])
+            {
+                self.relays.add(id, Role::Outsider(service.to_owned()), namespace)?;
+            }
+        }
+        self.relays.start_watches(&self.directory)
     }
 }
 

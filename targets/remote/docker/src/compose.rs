@@ -59,6 +59,11 @@ pub fn service_of(container: &Value) -> (&str, &str) {
     (label(container, service), label(container, number))
 }
 
+/// The service of a container that belongs to this project. `container` has the `Labels`.
+pub(super) fn service_in<'a>(project: &str, container: &'a Value) -> Option<&'a str> {
+    (label(container, PROJECT) == project).then(|| service_of(container).0)
+}
+
 impl Services {
     /// Whether the project was started for this run, and is removed with it.
     pub fn is_temporary(&self) -> bool {

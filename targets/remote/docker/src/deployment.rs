@@ -247,7 +247,11 @@ impl Network for BridgedNetwork {
     }
 
     fn set(&mut self, matrix: &LinkMatrix) -> Result<(), EnvironmentError> {
-        self.switched.set(matrix)
+        self.switched.set(matrix)?;
+        self.bridge.watch_relays(matrix).map_err(|error| EnvironmentError::Failed {
+            what: "watching for relays".into(),
+            reason: error.to_string(),
+        })
     }
 
     fn probe(&mut self, count: u32, wait: Duration) -> Result<Vec<LinkSeen>, EnvironmentError> {
@@ -263,7 +267,7 @@ impl Network for BridgedNetwork {
     }
 
     fn take_crossings(&mut self) -> Vec<Crossing> {
-        self.switched.take_crossings()
+        [self.switched.take_crossings(), self.bridge.take_relayed_crossings()].concat()
     }
 
     fn clients_namespace(&self) -> Option<Arc<OwnedFd>> {

@@ -42,6 +42,7 @@ mod logs;
 pub mod outer;
 pub mod project;
 mod recipe;
+mod relay_watch;
 mod shell;
 mod tidy;
 

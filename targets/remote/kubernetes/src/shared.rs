@@ -12,10 +12,13 @@ use std::net::{IpAddr, Ipv4Addr};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::Duration;
-use targets_core::environment::{Clock, EnvironmentError, LinkCounters, LinkSeen, NodeEvent};
+use targets_core::environment::{
+    Clock, Crossing, EnvironmentError, LinkCounters, LinkSeen, NodeEvent,
+};
 use targets_core::links::{Endpoint, LinkMatrix, NodeId};
 use targets_core::seed::Seed;
 use targets_linux::cluster::network::Network;
+use targets_linux::relays::Outsider;
 use targets_ssh::{AgentNetwork, Grants, PodAgent};
 
 /// What the run has done to a container that is about to end.
@@ -83,6 +86,8 @@ pub(super) struct Shared {
     pub(super) addresses: Mutex<Vec<Vec<IpAddr>>>,
     /// By node, those of the Services that lead to it alone.
     pub(super) service_addresses: Vec<Vec<IpAddr>>,
+    /// The Services of other pods, which may be relays.
+    pub(super) outsiders: Vec<Outsider>,
     /// Agents whose follower has ended.
     pub(super) retired: Mutex<Vec<Attached>>,
     pub(super) grants: Grants,
@@ -243,6 +248,11 @@ impl Network for PodNetwork {
 
     fn counters(&self, from: Endpoint, to: Endpoint) -> LinkCounters {
         lock(&self.0.links).0.counters(from, to)
+    }
+
+    fn take_crossings(&mut self) -> Vec<Crossing> {
+        let (network, matrix) = &*lock(&self.0.links);
+        network.take_relayed_crossings(matrix, &self.0.outsiders)
     }
 
     fn service_packets(&self, from: Endpoint, to: Endpoint) -> Option<u64> {

@@ -27,6 +27,7 @@ use targets_linux::cluster::process::Place;
 use targets_linux::cluster::{
     ClusterError, ClusterSpec, Deployment, NODE_PORT, NodeLocation, Parts, RealCluster,
 };
+use targets_linux::relays::Outsider;
 use targets_ssh::{AgentNetwork, Grants};
 
 /// What a run wants of existing pods.
@@ -103,6 +104,8 @@ impl Workload {
             Some(_) if spec.service.is_none() => Vec::new(),
             _ => kubectl.list(&["services"])?,
         };
+        let mut other_pods = Vec::from_iter(kubectl.list(&["pods"])?.into_iter().map(Pod));
+        other_pods.retain(|pod| !names.iter().any(|name| name == pod.name()));
         let (lacks_links, lacks_processes) = (OnceLock::new(), OnceLock::new());
         let agents =
             plan_agents(kubectl, spec, &access, &pods[0], [&lacks_links, &lacks_processes])?;
@@ -130,6 +133,7 @@ impl Workload {
                 .iter()
                 .map(|pod| service_addresses(pod, &pods, &services))
                 .collect(),
+            outsiders: services.iter().filter_map(|it| outsider(it, &other_pods)).collect(),
             retired: Mutex::default(),
             grants: spec.grants,
             seed: spec.seed,
@@ -305,10 +309,25 @@ fn service_addresses(pod: &Pod, pods: &[Arc<Pod>], services: &[Value]) -> Vec<Ip
             && pods.iter().filter(|it| it.has_labels(selector)).count() == 1
             && selector.as_object().is_some_and(|it| it.values().any(|value| value == pod.name()))
     };
-    let specs = services.iter().filter(is_own).map(|service| &service["spec"]);
+    services.iter().filter(is_own).flat_map(cluster_addresses).collect()
+}
+
+fn cluster_addresses(service: &Value) -> impl Iterator<Item = IpAddr> {
     let addresses =
-        specs.flat_map(|spec| items(&spec["clusterIPs"]).iter().chain([&spec["clusterIP"]]));
-    addresses.filter_map(|it| text(it).parse().ok()).collect()
+        items(&service["spec"]["clusterIPs"]).iter().chain([&service["spec"]["clusterIP"]]);
+    addresses.filter_map(|it| text(it).parse().ok())
+}
+
+/// A Service of other pods. It is called at its own address, and calls from those of its pods.
+fn outsider(service: &Value, other_pods: &[Pod]) -> Option<Outsider> {
+    let mut pods =
+        other_pods.iter().filter(|it| it.has_labels(&service["spec"]["selector"])).peekable();
+    pods.peek()?;
+    Some(Outsider {
+        name: text(&service["metadata"]["name"]).to_owned(),
+        addresses: pods.flat_map(Pod::addresses).chain(cluster_addresses(service)).collect(),
+        calls: None,
+    })
 }
 
 fn pod_node(

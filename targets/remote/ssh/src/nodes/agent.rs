@@ -6,7 +6,7 @@ use super::links::Helper;
 use super::listener::Listeners;
 use super::logs::NodeLog;
 use super::policy::Policy;
-use super::probes::{Probes, now_ns};
+use super::probes::Probes;
 use super::records::Records;
 use super::running::RunningService;
 use super::shared_directory;
@@ -38,6 +38,7 @@ use targets_linux::cluster::process::{self, Node, Place, Program};
 use targets_linux::cluster::shell::{NodeCommand, PortCheck};
 use targets_linux::interfaces::own_addresses;
 use targets_linux::nursery::Nursery;
+use targets_linux::sys::monotonic_ns;
 
 /// Longer than any order may take.
 const STUCK_AFTER: Duration = Duration::from_secs(70);
@@ -292,7 +293,7 @@ impl Agent {
             policy.check_ports([*port]).map_err(|error| error.to_string())?;
         }
         Ok(Some(match order {
-            Order::Now => Answer::Now(now_ns()),
+            Order::Now => Answer::Now(monotonic_ns()),
             Order::OverwriteMarker => {
                 unsynced_marker::overwrite_in(&state_of_runs()).map_err(|it| it.to_string())?;
                 Answer::Done
@@ -465,6 +466,9 @@ impl Agent {
                 .map_err(|error| format!("cannot list the addresses of the host: {error}")),
             Order::TakePassedFlows => {
                 self.helper.as_mut().ok_or(NO_LINK_FAULTS)?.take_passed_flows().map(Answer::Flows)
+            }
+            Order::TakeCalls => {
+                self.helper.as_mut().ok_or(NO_LINK_FAULTS)?.take_calls().map(Answer::Calls)
             }
             Order::FindOwners(ports) => self
                 .helper

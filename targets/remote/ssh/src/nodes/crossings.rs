@@ -2,7 +2,7 @@
 //! granted, or because their sender had just gained its address. An agent records what passed, and
 //! both hosts say whose the ends are.
 
-use super::discovery::{inodes, portless_sockets, sockets};
+use super::discovery::{portless_sockets, socket_inodes, sockets};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use targets_linux::ip_packet::{Flow, ICMP, ICMPV6, IpPacket, TCP, UDP};
@@ -80,10 +80,6 @@ pub(super) fn exclusive_protocols(service: &[i32]) -> BTreeSet<u8> {
         ![ICMP, ICMPV6].contains(protocol) && sockets.all(|(_, it)| of_service.contains(it))
     });
     protocols
-}
-
-fn socket_inodes(processes: &[i32]) -> BTreeSet<u64> {
-    processes.iter().flat_map(|pid| inodes(*pid)).collect()
 }
 
 /// Whether a flow went from the service on one host to that on another.

@@ -109,8 +109,9 @@ pub(super) fn visible_listeners(port: u16) -> Option<Vec<i32>> {
     if listeners.is_empty() {
         return None;
     }
-    let listens =
-        |pid: &i32| inodes(*pid).any(|inode| listeners.iter().any(|it| it.inode == inode));
+    let listens = |pid: &i32| {
+        socket_inodes(&[*pid]).iter().any(|inode| listeners.iter().any(|it| it.inode == *inode))
+    };
     Some(all_processes().filter(listens).collect())
 }
 
@@ -144,18 +145,14 @@ pub(super) fn one_tree(name: &str, pids: Vec<i32>) -> Result<Vec<i32>, Discovery
 
 /// The TCP and UDP ports on which these processes listen. For those of another user it takes root.
 pub(super) fn listening_ports(pids: &[i32]) -> BTreeSet<u16> {
-    let own: BTreeSet<u64> = pids.iter().flat_map(|pid| inodes(*pid)).collect();
+    let own = socket_inodes(pids);
     let listeners = sockets("self").into_iter().filter(|it| it.listens && own.contains(&it.inode));
     listeners.map(|socket| socket.local.port()).collect()
 }
 
-/// The inodes of a process's sockets.
-pub(super) fn inodes(pid: i32) -> impl Iterator<Item = u64> {
-    let descriptors = fs::read_dir(format!("/proc/{pid}/fd")).into_iter().flatten().flatten();
-    descriptors.filter_map(|entry| {
-        let target = fs::read_link(entry.path()).ok()?;
-        target.to_str()?.strip_prefix("socket:[")?.strip_suffix(']')?.parse().ok()
-    })
+/// The inodes of the sockets that any of these processes holds.
+pub(super) fn socket_inodes(pids: &[i32]) -> BTreeSet<u64> {
+    pids.iter().copied().flat_map(targets_linux::socket_inodes).collect()
 }
 
 /// A line of `/proc/net/tcp` and its like.

@@ -18,7 +18,6 @@
 use super::crossings::{Owner, Passage, PassedFlows, Port, exclusive_protocols, owners};
 use super::discovery::{listening_ports, sockets};
 use super::link_table::{LinkTable, QUEUE};
-use super::probes::now_ns;
 use super::words::{Counted, Links, Part, say, write_line};
 use nfq::{Message, Queue, Verdict};
 use nix::poll::{PollFd, PollFlags, ppoll};
@@ -37,6 +36,8 @@ use targets_core::links::Link;
 use targets_core::links::course::{Course, Fate};
 use targets_linux::interfaces::interfaces;
 use targets_linux::ip_packet::{Flow, IpPacket, TCP, UDP};
+use targets_linux::relays::{Call, CallWatch};
+use targets_linux::sys::monotonic_ns;
 
 const PACKETS_MAX: u32 = 1 << 16;
 
@@ -63,6 +64,7 @@ enum Order {
     Count,
     Ports(Vec<i32>),
     TakePassedFlows,
+    TakeCalls,
     Owners {
         ports: Vec<Port>,
         pids: Vec<i32>,
@@ -131,6 +133,10 @@ impl Helper {
         self.ask(&Order::TakePassedFlows)
     }
 
+    pub(super) fn take_calls(&mut self) -> Result<Vec<Call>, String> {
+        self.ask(&Order::TakeCalls)
+    }
+
     pub(super) fn owners(
         &mut self,
         ports: Vec<Port>,
@@ -192,6 +198,7 @@ pub fn serve() -> Result<(), String> {
             Ok(Order::Count) => succeed(Vec::from_iter(packets.ways.iter().map(counted))),
             Ok(Order::Ports(pids)) => succeed(listening_ports(&pids)),
             Ok(Order::TakePassedFlows) => succeed(packets.passed_flows.take()),
+            Ok(Order::TakeCalls) => succeed(packets.take_calls()),
             Ok(Order::Owners { ports, pids }) => succeed(owners(&ports, &pids)),
             Err(error) => say(&Err::<(), _>(error.to_string())),
         }
@@ -272,6 +279,8 @@ struct Packets {
     /// Those of this host with its broadcast addresses, and when they were read.
     own_addresses: Option<(BTreeSet<IpAddr>, Instant)>,
     passed_flows: PassedFlows,
+    /// Present while any two nodes are separated.
+    calls: Option<CallWatch>,
     flights: BinaryHeap<Reverse<Flight>>,
     arrivals: u64,
 }
@@ -301,6 +310,7 @@ impl Packets {
             addresses: Vec::new(),
             own_addresses: None,
             passed_flows: PassedFlows::default(),
+            calls: None,
             flights,
             arrivals: 0,
         })
@@ -345,7 +355,8 @@ impl Packets {
     fn set(&mut self, at_ns: u64, links: Links, pids: &[i32]) -> Result<(), String> {
         let part = self.part.as_ref().ok_or("the packet helper has not been configured")?;
         // A moment that is far away would be a mistake.
-        let left = Duration::from_nanos(at_ns.saturating_sub(now_ns())).min(Duration::from_secs(1));
+        let left =
+            Duration::from_nanos(at_ns.saturating_sub(monotonic_ns())).min(Duration::from_secs(1));
         let to_clients = links.to_clients;
         let is_touched = |at: usize| {
             [&links.from, &links.to]
@@ -381,7 +392,7 @@ impl Packets {
                 self.port_scan = std::thread::Builder::new().spawn(ports_of_pod).ok();
             }
         }
-        let now_ns = now_ns();
+        let now_ns = monotonic_ns();
         let mut flights = std::mem::take(&mut self.flights).into_vec();
         for (at, (way, link)) in self.ways.iter_mut().zip(asked).enumerate() {
             if way.link == link {
@@ -407,7 +418,33 @@ impl Packets {
         }
         self.flights = flights.into();
         self.look_after();
+        self.watch_calls(links.separates_nodes)
+    }
+
+    fn watch_calls(&mut self, is_wanted: bool) -> Result<(), String> {
+        self.calls.take_if(|_| !is_wanted);
+        let Some(part) = self.part.as_ref().filter(|_| is_wanted && self.calls.is_none()) else {
+            return Ok(());
+        };
+        let members = self.addresses.iter().flatten().copied().chain(part.clients);
+        match CallWatch::start(members.collect(), &self.service_ports) {
+            Ok(watch) => self.calls = Some(watch),
+            // Some container runtimes give no pod NET_RAW, and a cut is still of use there.
+            Err(error) if error.kind() == io::ErrorKind::PermissionDenied && part.pod.is_some() => {
+            }
+            Err(error) => return Err(format!("cannot watch for relays: {error}")),
+        }
         Ok(())
+    }
+
+    /// The calls that the service has taken, and those that anybody here has made.
+    fn take_calls(&self) -> Vec<Call> {
+        let is_pod = self.part.as_ref().is_some_and(|it| it.pod.is_some());
+        let mut calls = self.calls.as_ref().map_or_default(CallWatch::take);
+        calls.retain(|it| {
+            is_pod || !it.is_incoming || self.service_ports.contains(&it.flow.to.port())
+        });
+        calls
     }
 
     /// Decides about what has come, and lets go what is due.
@@ -418,7 +455,7 @@ impl Packets {
         while let Ok(message) = self.queue.recv() {
             self.take(message);
         }
-        let now_ns = now_ns();
+        let now_ns = monotonic_ns();
         while self.flights.peek().is_some_and(|flight| flight.0.at_ns <= now_ns) {
             let Some(Reverse(flight)) = self.flights.pop() else { return };
             let way = &mut self.ways[flight.way];
@@ -437,7 +474,7 @@ impl Packets {
             let _ = self.queue.verdict(message);
             return;
         };
-        let now_ns = now_ns();
+        let now_ns = monotonic_ns();
         let way = &mut self.ways[at];
         way.of_service += u64::from(!is_probe);
         let length = message.get_payload().len();

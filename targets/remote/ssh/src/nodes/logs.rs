@@ -12,6 +12,7 @@ use std::process::Command;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, SystemTime};
 use targets_linux::cluster::{LOG_GAP, LogWatch, log};
+use targets_linux::sys::monotonic_ns;
 
 /// Well within the lease, since the agent waits for it.
 const COMMAND_WITHIN: Duration = Duration::from_secs(5);
@@ -73,8 +74,7 @@ impl NodeLog {
     /// What the service logs from now on, or since the boot that followed a power failure.
     pub(super) fn of_service(service: &Service, pids: &[i32]) -> Self {
         let Some(source) = source(service, pids) else { return Self::Unknown };
-        let uptime_s =
-            if service.has_rebooted { super::probes::now_ns() / 1_000_000_000 } else { 0 };
+        let uptime_s = if service.has_rebooted { monotonic_ns() / 1_000_000_000 } else { 0 };
         let now_s = SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default().as_secs();
         let epoch = now_s.saturating_sub(uptime_s);
         if source.starts_with('/') && !source.contains(' ') {

@@ -7,7 +7,7 @@
 use super::crossings::{Owner, Passage, Port, is_of_service};
 use super::line::Line;
 use super::pod::PodAgent;
-use super::probes::{Probes, now_ns};
+use super::probes::Probes;
 use super::words::{Answer, Arrival, Counted, Links, Order, ear_of};
 use crate::{Host, Hosts};
 use std::collections::BTreeMap;
@@ -17,6 +17,8 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 use targets_core::environment::{Crossing, LinkCounters, LinkSeen};
 use targets_core::links::{Endpoint, Link, LinkMatrix, NodeId};
+use targets_linux::relays::{Call, Member, Outsider, Parties, separates_nodes};
+use targets_linux::sys::monotonic_ns;
 
 /// Links change so long after all hosts have been told.
 const AGREED_AFTER: Duration = Duration::from_millis(60);
@@ -132,8 +134,56 @@ impl Network {
         self.set(&matrix).inspect_err(|_| self.addresses = before)
     }
 
-    /// See [`super::crossings`]. A host that does not answer is reported as lost.
+    /// A host that does not answer is reported as lost.
     pub(crate) fn take_crossings(&mut self) -> Vec<Crossing> {
+        let matrix = self.faulty_links.as_ref().map(|(matrix, _)| matrix);
+        let relayed = matrix.map_or_default(|it| self.take_relayed_crossings(it, &[]));
+        [self.take_direct_crossings(), relayed].concat()
+    }
+
+    /// See [`targets_linux::relays`]. `matrix` has the current links.
+    pub fn take_relayed_crossings(
+        &self,
+        matrix: &LinkMatrix,
+        outsiders: &[Outsider],
+    ) -> Vec<Crossing> {
+        let mut members = Vec::new();
+        let answers = self.ask_all(|_| Order::TakeCalls);
+        for (host, (answer, addresses)) in
+            answers.into_iter().zip(self.distinct_addresses()).enumerate()
+        {
+            let mut calls = match answer {
+                Ok(Some(Answer::Calls(calls))) => calls,
+                _ => Vec::new(),
+            };
+            calls.iter_mut().for_each(|it| it.shift(-self.ahead_ns[host].unwrap_or(0)));
+            let endpoint = Endpoint::Node(NodeId(host as u8));
+            members.push(Member { endpoint, addresses, published: Vec::new(), calls });
+        }
+        let crossings = Parties { members: &members, outsiders }.crossings(matrix);
+        // Finding owners is slow, and all of a pod belongs to its node.
+        if crossings.is_empty() || self.has_pods {
+            return crossings;
+        }
+        self.forget_calls_of_other_programs(&mut members);
+        Parties { members: &members, outsiders }.crossings(matrix)
+    }
+
+    fn forget_calls_of_other_programs(&self, members: &mut [Member]) {
+        let caller = |call: &Call| (call.flow.protocol, call.flow.from.port());
+        let ports = members.iter().enumerate().flat_map(|(host, member)| {
+            member.calls.iter().filter(|it| !it.is_incoming).map(move |it| (host, caller(it)))
+        });
+        let owners = self.find_owners(&Vec::from_iter(ports));
+        for (host, member) in members.iter_mut().enumerate() {
+            let is_foreign =
+                |it: &Call| owners.get(&(host, caller(it))) == Some(&Owner::OtherProgram);
+            member.calls.retain(|it| it.is_incoming || !is_foreign(it));
+        }
+    }
+
+    /// See [`super::crossings`].
+    fn take_direct_crossings(&mut self) -> Vec<Crossing> {
         // The receiver of a flow may have gained its address since the hosts were last asked.
         let told = self.addresses.clone();
         let _ = self.learn_addresses();
@@ -176,6 +226,7 @@ impl Network {
                 from: endpoint(*from),
                 to: endpoint(*to),
                 path: flow.to_string(),
+                relay: None,
             })
             .collect()
     }
@@ -224,7 +275,7 @@ impl Network {
             self.faulty_links = Some((matrix.clone(), Instant::now()));
             self.learn_addresses()?;
         }
-        let at_ns = now_ns() + AGREED_AFTER.as_nanos() as u64;
+        let at_ns = monotonic_ns() + AGREED_AFTER.as_nanos() as u64;
         let addresses = self.distinct_addresses();
         let answers = self.ask_all(|at| {
             let me = Endpoint::Node(NodeId(at as u8));
@@ -243,6 +294,7 @@ impl Network {
                 addresses: addresses.clone(),
                 reported_addresses: (is_cut_off && !self.has_pods)
                     .then(|| self.addresses[at].clone()),
+                separates_nodes: separates_nodes(matrix),
             };
             let at_ns = at_ns.saturating_add_signed(self.ahead_ns[at].unwrap_or(0));
             Order::SetLinks { at_ns, links }
@@ -284,13 +336,13 @@ impl Network {
             }
             let mut best = (u64::MAX, 0);
             for _ in 0..LOOKS_AT_CLOCK {
-                let asked_ns = now_ns();
+                let asked_ns = monotonic_ns();
                 let there_ns = match line.ask(Order::Now) {
                     Ok(Answer::Now(there_ns)) => there_ns,
                     Err(why) if !self.has_pods => return Err(why),
                     _ => continue,
                 };
-                let took_ns = now_ns() - asked_ns;
+                let took_ns = monotonic_ns() - asked_ns;
                 let here_ns = asked_ns + took_ns / 2;
                 best = best.min((took_ns, there_ns.wrapping_sub(here_ns).cast_signed()));
             }

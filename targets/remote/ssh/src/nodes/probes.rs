@@ -1,7 +1,6 @@
 //! Probes between hosts: datagrams that say when they were sent. Each end counts what comes.
 
 use super::words::Arrival;
-use nix::time::{ClockId, clock_gettime};
 use socket2::{Domain, Socket, Type};
 use std::collections::BTreeSet;
 use std::io;
@@ -10,6 +9,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use targets_core::threads;
 use targets_linux::probe::{PROBE_BYTES, Probe};
+use targets_linux::sys::monotonic_ns;
 
 /// More probes a round are not counted.
 const ARRIVALS_MAX: usize = 100_000;
@@ -46,7 +46,7 @@ impl Probes {
                 let came = ear.recv_from(&mut buffer);
                 let Some(heard) = weak.upgrade() else { return };
                 let Ok((length, sender)) = came else { continue };
-                let now_ns = now_ns();
+                let now_ns = monotonic_ns();
                 let probe = Probe::decode(&buffer[..length]).filter(|probe| probe.to == me);
                 let Some(probe) = probe else { continue };
                 let mut heard = lock(&heard);
@@ -69,7 +69,7 @@ impl Probes {
         for number in 0..count {
             for (position, address) in to.iter().enumerate() {
                 let Some(address) = address else { continue };
-                let (to, sent_ns) = (position as u8, now_ns());
+                let (to, sent_ns) = (position as u8, monotonic_ns());
                 let probe = Probe { round, from: self.me, to, number, sent_ns };
                 // The port tells a host where the clients listen, and the filter what goes to them.
                 let needs_port = to == self.clients || self.me == self.clients && number == 0;
@@ -123,10 +123,4 @@ fn bind(port: u16) -> io::Result<UdpSocket> {
 
 fn lock(heard: &Mutex<Heard>) -> MutexGuard<'_, Heard> {
     heard.lock().unwrap_or_else(PoisonError::into_inner)
-}
-
-/// This machine's monotonic clock.
-pub(super) fn now_ns() -> u64 {
-    let now = clock_gettime(ClockId::CLOCK_MONOTONIC).expect("every Linux has this clock");
-    now.tv_sec().cast_unsigned() * 1_000_000_000 + now.tv_nsec().cast_unsigned()
 }

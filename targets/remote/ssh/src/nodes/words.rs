@@ -104,6 +104,8 @@ pub(super) enum Order {
     ListAddresses,
     /// What has passed the cuts of links to this host.
     TakePassedFlows,
+    /// The calls between this host and outsiders during a cut.
+    TakeCalls,
     FindOwners(Vec<Port>),
     /// Sends so many probes to everybody.
     Probe {
@@ -258,6 +260,8 @@ pub(super) struct Links {
     /// While a link from this host is cut, all addresses that it has reported.
     #[serde(default)]
     pub(super) reported_addresses: Option<Vec<IpAddr>>,
+    /// Whether any link between two nodes is cut.
+    pub(super) separates_nodes: bool,
 }
 
 /// What a host says.
@@ -290,6 +294,7 @@ pub(super) enum Answer {
     Counters(Vec<Counted>),
     Addresses(Vec<IpAddr>),
     Flows(Vec<(Passage, Flow)>),
+    Calls(Vec<targets_linux::relays::Call>),
     Owners(Vec<Owner>),
     /// The node's data directory.
     Begun(String),
