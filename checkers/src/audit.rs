@@ -19,7 +19,7 @@ pub fn judge_evidence(history: &History, recovery: Option<&Expectation>) -> Opti
     let baseline = RollCall::baseline(history)?;
     let doubt = |why: String, reason| {
         let (checker, claim) = ("evidence".to_owned(), "the run collects its evidence".to_owned());
-        Judgement { checker, claim, verdict: Verdict::unknown(reason, why), figures: Vec::new() }
+        Judgement::new(checker, claim, Verdict::unknown(reason, why), Vec::new())
     };
     if baseline.serving.is_empty() {
         let failure = baseline.describe_failure(baseline.errors.keys().next()?, "of the start");
@@ -57,5 +57,5 @@ pub fn judge_missing_node(
     };
     let claim = format!("as many nodes of {target} serve at the end as at the start");
     let figures = vec![("nodes in the baseline".to_owned(), baseline.serving.len().to_string())];
-    Some(Judgement { checker: checker.to_owned(), claim, verdict, figures })
+    Some(Judgement::new(checker, claim, verdict, figures))
 }

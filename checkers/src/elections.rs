@@ -44,12 +44,12 @@ pub fn check(target: &str, history: &History, changes: &[&str]) -> Option<Judgem
         let longest = format!("{} ms (from {} on)", gap_ns / 1_000_000, seconds(from_ns));
         figures.push(("without a leader at most".to_owned(), longest));
     }
-    Some(Judgement {
-        checker: "elections".to_owned(),
-        claim: format!("{target} has at most one leader per term"),
-        verdict: verdict(&seconds_of_a_term),
+    Some(Judgement::new(
+        "elections",
+        format!("{target} has at most one leader per term"),
+        verdict(&seconds_of_a_term),
         figures,
-    })
+    ))
 }
 
 /// The longest time between a change that was acknowledged and the next leader: how long it was,

@@ -73,12 +73,12 @@ pub fn check(target: &str, history: &History, bound_ms: u64) -> Judgement {
         ("ms until the first answer, or of silence", milliseconds(wait_ns).to_string()),
         ("ms allowed", bound_ms.to_string()),
     ];
-    Judgement {
-        checker: "liveness".to_owned(),
-        claim: format!("{target} responds within {bound_ms} ms once no fault is active"),
+    Judgement::new(
+        "liveness",
+        format!("{target} responds within {bound_ms} ms once no fault is active"),
         verdict,
-        figures: figures.map(|(name, figure)| (name.to_owned(), figure)).to_vec(),
-    }
+        figures.map(|(name, figure)| (name.to_owned(), figure)).to_vec(),
+    )
 }
 
 fn milliseconds((from_ns, until_ns): (u64, u64)) -> u64 {

@@ -6,9 +6,9 @@ use crate::recovery::Probes;
 use crate::roll_call::RollCall;
 use checkers_core::history::{Event, EventType, History};
 use checkers_core::logins::server_reason;
-use checkers_core::reason::Reason;
+
 use checkers_core::service::Record;
-use checkers_core::verdict::{Judgement, Verdict};
+
 use checkers_core::words::shortened;
 use std::collections::BTreeSet;
 
@@ -65,30 +65,19 @@ fn rejection_in_audit(history: &History) -> Option<String> {
     })
 }
 
-/// Makes a failed check of availability unknown if credentials were rejected during its evidence,
-/// or are still rejected at the end. It never makes a check pass.
-pub fn attribute_outage(mut judgement: Judgement, history: &History) -> Judgement {
-    let span = match &judgement.verdict {
-        Verdict::Valid => return judgement,
-        Verdict::Unknown { .. } => None,
-        Verdict::Invalid { evidence } => evidence.span_ns(),
-    };
+/// Describes a rejection of credentials during this span of nanoseconds, or one that lasts until the
+/// end. It may be why clients got no answers.
+pub fn rejection_during(span: Option<(u64, u64)>, history: &History) -> Option<String> {
     let is_in_span =
         |it: &Rejection<'_>| span.is_some_and(|(from, to)| (from..=to).contains(&it.time_ns));
     let rejection =
         Rejection::all(history).find(is_in_span).or_else(|| Rejection::lasting(history));
-    let Some(why) = rejection.map(|it| it.describe()).or_else(|| rejection_in_audit(history))
-    else {
-        return judgement;
-    };
-    judgement.verdict = Verdict::unknown(Reason::CredentialsRejected, why);
-    judgement.figures.clear();
-    judgement
+    rejection.map(|it| it.describe()).or_else(|| rejection_in_audit(history))
 }
 
 #[cfg(test)]
 mod tests {
-    use super::{Judgement, Reason, Verdict, attribute_outage};
+    use super::rejection_during;
     use checkers_core::evidence_ops::evidence_at;
     use checkers_core::verdict::{Evidence, OrderEvidence};
     use test_support::test_history::Builder;
@@ -103,12 +92,8 @@ mod tests {
             run.refuse("n1", "read", last_error);
             let ops = evidence_at(&run.history, vec![4]);
             let evidence = Evidence::Order(OrderEvidence::of(None, ops, "no reads".to_owned()));
-            let (checker, claim, figures) = Default::default();
-            let verdict = Verdict::Invalid { evidence: evidence.into() };
-            let judged =
-                attribute_outage(Judgement { checker, claim, verdict, figures }, &run.history);
-            assert_eq!(judged.has_reason(Reason::CredentialsRejected), is_withdrawn);
-            assert_eq!(judged.word(), if is_withdrawn { "unknown" } else { "invalid" });
+            let rejection = rejection_during(evidence.span_ns(), &run.history);
+            assert_eq!(rejection.is_some(), is_withdrawn);
         }
     }
 }

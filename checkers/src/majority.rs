@@ -51,12 +51,12 @@ pub fn check(
     let outage = periods.iter().find_map(|period| judge_period(history, period, nodes, expected));
     let noun = if served == 1 { "period" } else { "periods" };
     let label = format!("{noun} in which the majority served while a minority was away");
-    let judgement = Judgement {
-        checker: CHECKER.to_owned(),
-        claim: format!("a connected majority of {target} serves"),
-        verdict: outage.unwrap_or(Verdict::Valid),
-        figures: vec![(label, served.to_string())],
-    };
+    let judgement = Judgement::new(
+        CHECKER,
+        format!("a connected majority of {target} serves"),
+        outage.unwrap_or(Verdict::Valid),
+        vec![(label, served.to_string())],
+    );
     judgement.skipped_if(served == 0, "no minority stayed away for long enough")
 }
 

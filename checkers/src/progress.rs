@@ -121,7 +121,7 @@ fn check_with(
         Some(bound_ns) => format!("{target} recovers within {}", seconds(bound_ns)),
         None => format!("{target} keeps serving reads and writes"),
     };
-    Judgement { checker: "progress".to_owned(), claim, verdict, figures }
+    Judgement::new("progress", claim, verdict, figures)
 }
 
 /// Whether the argument of a transaction has a step that writes.

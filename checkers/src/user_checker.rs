@@ -119,5 +119,5 @@ pub fn check(claim: &str, history: &History, _: &Budget<'_>) -> Judgement {
             Verdict::unknown(Reason::Undecided, or("the checker could not decide"))
         }
     };
-    Judgement { checker: "custom".to_owned(), claim: claim.to_owned(), verdict, figures }
+    Judgement::new("custom", claim, verdict, figures)
 }

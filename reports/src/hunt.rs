@@ -81,10 +81,9 @@ pub struct CheckCounts {
 impl CheckCounts {
     /// A check that was skipped or relaxed has not passed.
     pub fn count(&mut self, judgement: &Judgement) {
-        let is_relaxed = judgement.figures.iter().any(|it| it.0 == "(not enforced)");
-        match judgement.word() {
-            "invalid" => self.violated += 1,
-            "valid" if !is_relaxed => self.passed += 1,
+        match judgement.verdict {
+            Verdict::Invalid { .. } => self.violated += 1,
+            _ if judgement.has_passed() => self.passed += 1,
             _ => self.undecided += 1,
         }
     }

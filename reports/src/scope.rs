@@ -5,14 +5,13 @@ use crate::effects::{Kind, STANDARD_KINDS, plural};
 use crate::happenings::Effect;
 use crate::operations::Operations;
 use crate::{RunFacts, text};
-use checkers_core::verdict::{Judgement, Verdict};
+use checkers_core::verdict::{Exemption, Judgement, Verdict};
 use std::collections::BTreeMap;
 
 const CHECKS_MAX: usize = 20;
 const LIMITS_MAX: usize = 40;
 
 /// The label of the only figure of a check that the user has relaxed.
-const NOT_ENFORCED: &str = "(not enforced)";
 
 #[derive(Debug, Default)]
 pub(crate) struct Scope {
@@ -46,15 +45,14 @@ impl Scope {
             } else {
                 check
             };
-            let relaxed = judgement.figures.iter().find(|(label, _)| label == NOT_ENFORCED);
-            match (&judgement.verdict, relaxed) {
-                (_, Some((_, finding))) => {
+            match (&judgement.verdict, &judgement.exemption) {
+                (_, Some(Exemption::NotEnforced { finding })) => {
                     scope.untested.push(format!(
                         "{check} (does not affect the verdict): {}",
                         text::plain(finding)
                     ));
                 }
-                (_, None) if let Some(why) = judgement.why_skipped() => {
+                (_, Some(Exemption::Skipped { why })) => {
                     scope.untested.push(format!("{check} (skipped): {}", text::plain(why)));
                 }
                 (Verdict::Valid, None) => scope.tested.push(format!("{check}: {claim}")),

@@ -27,7 +27,7 @@ use crate::story::Story;
 use crate::timeline::Timeline;
 use crate::{RunContext, RunFacts, losses, text};
 use checkers_core::history::trace::Trace;
-use checkers_core::verdict::{Evidence, Judgement, Verdict, decisive};
+use checkers_core::verdict::{Evidence, Exemption, Judgement, STRONGEST_HELD, Verdict, decisive};
 
 /// Judgements that are listed.
 const JUDGEMENTS_MAX: usize = 100;
@@ -365,12 +365,22 @@ fn judged(judgement: &Judgement) -> Judged {
         Verdict::Unknown { why, .. } => text::plain(why),
         Verdict::Invalid { evidence } => text::plain_long(evidence.sentence()),
     };
-    let figures = judgement
-        .figures
-        .iter()
-        .filter(|it| it.0 != checkers_core::verdict::VIOLATED_FIGURE)
-        .take(FIGURES_MAX);
-    let reasons = checkers_core::verdict::reported(judgement.reasons());
+    let exemption = judgement.exemption.iter().map(|exemption| match exemption {
+        Exemption::Skipped { why } => ("skipped", why),
+        Exemption::NotEnforced { finding } => {
+            ("turned off, so this does not affect the verdict", finding)
+        }
+    });
+    let figures = exemption
+        .chain(
+            judgement
+                .figures
+                .iter()
+                .map(|(label, figure)| (label.as_str(), figure))
+                .take(FIGURES_MAX),
+        )
+        .chain(judgement.strongest_held.iter().map(|claim| (STRONGEST_HELD, claim)));
+    let reasons = checkers_core::verdict::reported(judgement.verdict.reasons());
     Judged {
         checker: reworded(&judgement.checker),
         claim: text::plain(&judgement.claim),
@@ -388,7 +398,7 @@ fn reworded(name: &str) -> String {
     text::plain(match name {
         "vacuity" => checkers_core::verdict::ENOUGH_TESTED,
         "decided by" => "keys checked by each algorithm",
-        "(not enforced)" => "turned off, so this does not affect the verdict",
+
         _ => name,
     })
 }

@@ -96,12 +96,12 @@ impl Trial {
     }
 
     fn judge(&mut self, checker: &str, verdict: Verdict) {
-        self.judgements.push(Judgement {
-            checker: checker.to_owned(),
-            claim: "raft claims a linearizable kv".to_owned(),
+        self.judgements.push(Judgement::new(
+            checker,
+            "raft claims a linearizable kv",
             verdict,
-            figures: vec![("keys checked".to_owned(), "1".to_owned())],
-        });
+            vec![("keys checked".to_owned(), "1".to_owned())],
+        ));
     }
 
     /// Evidence from positions among the operations.

@@ -116,12 +116,12 @@ fn transactions_of(
 ) -> Judgement {
     let Some(known) = Model::from_name(model) else {
         let why = format!("unknown transactional consistency model {model}");
-        return Judgement {
-            checker: "transactions".to_owned(),
-            claim: claim.to_owned(),
-            verdict: Verdict::unknown(Reason::Undecided, why),
-            figures: Vec::new(),
-        };
+        return Judgement::new(
+            "transactions",
+            claim,
+            Verdict::unknown(Reason::Undecided, why),
+            Vec::new(),
+        );
     };
     let models = Models::default().with(known);
     let options =

@@ -108,12 +108,12 @@ pub fn check(target: &str, history: &History) -> Option<Judgement> {
         Some(evidence) => Verdict::Invalid { evidence: Box::new(Evidence::Order(evidence)) },
         None => Verdict::unknown(Reason::Undecided, unchecked.first()?.2.text()),
     };
-    Some(Judgement {
-        checker: "assertions".to_owned(),
-        claim: format!("no assertion of {target} fails"),
+    Some(Judgement::new(
+        "assertions",
+        format!("no assertion of {target} fails"),
         verdict,
-        figures: vec![("failed assertions".to_owned(), failed.len().to_string())],
-    })
+        vec![("failed assertions".to_owned(), failed.len().to_string())],
+    ))
 }
 
 #[cfg(test)]

@@ -85,7 +85,7 @@ pub fn check(history: &History) -> Judgement {
         }
     };
     let claim = "every successful response has a readable value".to_owned();
-    Judgement { checker: "integrity".to_owned(), claim, verdict, figures }
+    Judgement::new("integrity", claim, verdict, figures)
 }
 
 /// `n1: 3, n2: 1`.

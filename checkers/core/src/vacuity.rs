@@ -130,12 +130,12 @@ fn judgement(
         }
         verdict => verdict,
     };
-    Judgement {
-        checker: "vacuity".to_owned(),
-        claim: "the run exercised its workload and faults".to_owned(),
+    Judgement::new(
+        "vacuity",
+        "the run exercised its workload and faults",
         verdict,
-        figures: figures.map(|(name, figure)| (name.to_owned(), figure.to_string())).to_vec(),
-    }
+        figures.map(|(name, figure)| (name.to_owned(), figure.to_string())).to_vec(),
+    )
 }
 
 /// What is said of a bare history in which nobody got an answer that anything could contradict.

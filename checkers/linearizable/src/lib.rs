@@ -270,12 +270,7 @@ struct Question<'a> {
 impl Question<'_> {
     fn judgement(&self, verdict: Verdict, mut figures: Vec<(String, String)>) -> Judgement {
         figures.push(("semantics".to_owned(), self.semantics.to_string()));
-        Judgement {
-            checker: "linearizable".to_owned(),
-            claim: self.claim.to_owned(),
-            verdict,
-            figures,
-        }
+        Judgement::new("linearizable", self.claim, verdict, figures)
     }
 }
 

@@ -118,7 +118,7 @@ pub fn check(
         judge(history, promise, semantics, budget, &mut figures)
     };
     figures.push(("semantics".to_owned(), semantics.to_string()));
-    Judgement { checker: promise.name().to_owned(), claim: claim.to_owned(), verdict, figures }
+    Judgement::new(promise.name(), claim, verdict, figures)
 }
 
 /// Judges whether all last reads of each register agree on a value that was written to it. Unlike
@@ -126,7 +126,7 @@ pub fn check(
 pub fn check_agreement(claim: &str, history: &History, semantics: &Semantics) -> Judgement {
     let mut figures = Vec::new();
     let verdict = convergence::judge(history, semantics, Winner::Any, &mut figures);
-    Judgement { checker: "agreement".to_owned(), claim: claim.to_owned(), verdict, figures }
+    Judgement::new("agreement", claim, verdict, figures)
 }
 
 /// What was found out about a problem.

@@ -2,8 +2,7 @@
 
 use super::model::Contents;
 use super::{FinalState, Key};
-use checkers_core::history::History;
-use checkers_core::reason::Reason;
+
 use checkers_core::verdict::{Judgement, Verdict};
 use checkers_core::words::seconds;
 
@@ -84,7 +83,7 @@ impl FinalState {
     }
 
     /// The reason and the next step, if writes were still arriving when the final reads began.
-    pub(super) fn describe_backlog(&self) -> Option<String> {
+    pub fn describe_backlog(&self) -> Option<String> {
         let (arrival_ns, first_ns) = (self.last_arrival_ns?, self.first_read_ns?);
         let is_late = self.final_phase_ns.is_some_and(|ns| ns < arrival_ns);
         (is_late || self.overdue_ns() > self.deadline_ns()).then(|| {
@@ -96,31 +95,12 @@ impl FinalState {
             )
         })
     }
-
-    /// Makes the violation of an eventual model `unknown` if a backlog may explain it. Writes that
-    /// stay missing are still reported by [`Self::durability`] and [`Self::convergence`].
-    pub fn excuse_backlog(&self, judgement: &mut Judgement) {
-        if let Some(why) = self.describe_backlog() {
-            excuse_lag(judgement, why, Reason::ReplicationLag);
-        }
-    }
 }
 
-/// Makes the violation of an eventual model `unknown` if the run ended before its final reads: its
-/// last reads may have been stale, and no fault was healed before them.
-#[doc(hidden)]
-pub fn excuse_interruption(judgement: &mut Judgement, history: &History) {
-    if let Some(why) = checkers_core::stats::interrupted(history) {
-        excuse_lag(judgement, why, Reason::IncompleteRun);
-    }
-}
-
-fn excuse_lag(judgement: &mut Judgement, why: String, reason: Reason) {
-    let is_lasting = |(name, _): &(String, String)| LASTING_VIOLATIONS.contains(&name.as_str());
-    if matches!(judgement.verdict, Verdict::Invalid { .. })
-        && FINAL_READ_CHECKERS.contains(&judgement.checker.as_str())
-        && !judgement.figures.iter().any(is_lasting)
-    {
-        judgement.verdict = Verdict::unknown(reason, why);
-    }
+/// Whether a violation could be no more than final reads that came too early. Writes that stay
+/// missing are still reported by [`FinalState::durability`] and [`FinalState::convergence`].
+pub fn may_be_lag(found: &Judgement) -> bool {
+    matches!(found.verdict, Verdict::Invalid { .. })
+        && FINAL_READ_CHECKERS.contains(&found.checker.as_str())
+        && !found.violated.iter().any(|rule| LASTING_VIOLATIONS.contains(&rule.as_str()))
 }

@@ -52,7 +52,7 @@ impl FinalState {
         ];
         let claim = format!("the nodes of {target} converge");
         let has_compared = self.written().any(|(_, key)| key.observations().nth(1).is_some());
-        Judgement { checker: "convergence".to_owned(), claim, verdict, figures }
+        Judgement::new("convergence", claim, verdict, figures)
             .skipped_if(!has_compared, "no key was read from more than one node")
     }
 

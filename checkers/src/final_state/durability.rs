@@ -98,7 +98,7 @@ impl FinalState {
         };
         let claim = format!("{target} keeps every acknowledged write");
 
-        Judgement { checker: "durability".to_owned(), claim, verdict, figures }
+        Judgement::new("durability", claim, verdict, figures)
             .skipped_if(acknowledged == 0, "no write was acknowledged")
     }
 

@@ -21,8 +21,7 @@ mod table;
 mod tests;
 mod transfers;
 
-#[doc(hidden)]
-pub use backlog::excuse_interruption;
+pub use backlog::may_be_lag;
 pub use checkers_core::history::model::adapter::EVERY_NODE_NOTE;
 pub use model::{DataModel, WriteOrder};
 pub use table::count_lost_in_table;

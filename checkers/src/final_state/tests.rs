@@ -195,14 +195,13 @@ fn reading_continues_while_the_missing_count_falls() {
 #[test]
 fn a_backlog_excuses_missing_elements_but_no_unexpected_one() {
     let (mut run, _) = drain_backlog(|round| round);
-    let judge = |run: &Builder| {
-        let mut judgement =
-            invariants::check("", &run.history, Invariant::Set, &Options::default());
-        state(run, DataModel::Set).excuse_backlog(&mut judgement);
-        judgement.verdict
+    let excuse = |run: &Builder| {
+        let found = invariants::check("", &run.history, Invariant::Set, &Options::default());
+        assert_eq!(found.word(), "invalid");
+        state(run, DataModel::Set).describe_backlog().filter(|_| super::may_be_lag(&found))
     };
-    assert!(matches!(judge(&run), Verdict::Unknown { why, .. } if why.contains("converge-within")));
+    assert!(excuse(&run).is_some_and(|why| why.contains("converge-within")));
     run.ok("n1", "read", 0, "null", "[99]");
-    assert_eq!(judge(&run).word(), "invalid");
-    assert_eq!(judge(&drain_backlog(|_| 39).0).word(), "invalid");
+    assert_eq!(excuse(&run), None);
+    assert_eq!(excuse(&drain_backlog(|_| 39).0), None);
 }

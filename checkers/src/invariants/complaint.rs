@@ -12,7 +12,7 @@ use checkers_core::history::History;
 use checkers_core::history::pairing::Operation;
 use checkers_core::reason::Reason;
 use checkers_core::sorting::SharedSort;
-use checkers_core::verdict::{Evidence, Judgement, OrderEvidence, VIOLATED_FIGURE, Verdict};
+use checkers_core::verdict::{Evidence, Judgement, OrderEvidence, Verdict};
 
 /// So many complaints of a kind are kept with their operations.
 const SAMPLES_MAX: usize = 3;
@@ -92,10 +92,10 @@ impl<'a> Complaints<'a> {
         figures
             .extend(self.kinds.iter().map(|kind| (kind.name.to_owned(), kind.count.to_string())));
         let first = self.kinds.iter().flat_map(|kind| &kind.samples).next();
+        let mut violated = Vec::new();
         let verdict = match (self.evidence(unsupported), first) {
             (Some(evidence), _) => {
-                figures
-                    .extend(self.kinds.iter().map(|it| (VIOLATED_FIGURE.into(), it.name.into())));
+                violated.extend(self.kinds.iter().map(|it| it.name.to_owned()));
                 Verdict::Invalid { evidence: Box::new(Evidence::Order(evidence)) }
             }
             (None, Some(Sample { sentence, .. })) => Verdict::unknown(
@@ -104,9 +104,10 @@ impl<'a> Complaints<'a> {
             ),
             (None, None) => otherwise,
         };
-        let (checker, claim) = (unsupported.checker.to_owned(), claim.to_owned());
+
         figures.extend(unsupported.figure());
-        Judgement { checker, claim, verdict: unsupported.verdict(verdict), figures }
+        let verdict = unsupported.verdict(verdict);
+        Judgement { violated, ..Judgement::new(unsupported.checker, claim, verdict, figures) }
     }
 
     fn evidence(&self, unsupported: &Unsupported<'_>) -> Option<OrderEvidence> {

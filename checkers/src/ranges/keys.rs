@@ -9,7 +9,7 @@ use checkers_core::budget::Budget;
 use checkers_core::evidence_ops::evidence_at;
 use checkers_core::history::{EventType, History};
 use checkers_core::ranges::{DELETE, FUNCTIONS};
-use checkers_core::verdict::{Evidence, Judgement, OrderEvidence, VIOLATED_FIGURE, Verdict};
+use checkers_core::verdict::{Evidence, Judgement, OrderEvidence, Verdict};
 use checkers_linearizable::{Object, Semantics};
 use serde_json::{Value, json};
 
@@ -40,19 +40,18 @@ pub(super) fn check(
         }
         verdict
     };
-    let mut figures = vec![("keys".to_owned(), keys.len().to_string())];
+    let figures = vec![("keys".to_owned(), keys.len().to_string())];
+    let mut violated = Vec::new();
     let mut verdict = check_all(true);
     // A counterexample without scans is the simpler one.
     if matches!(verdict, Verdict::Invalid { .. }) {
         match check_all(false) {
             without_scans @ Verdict::Invalid { .. } => verdict = without_scans,
-            _ if scans::are_to_blame(history, keys) => {
-                figures.push((VIOLATED_FIGURE.to_owned(), WRONG_SCAN.to_owned()));
-            }
+            _ if scans::are_to_blame(history, keys) => violated.push(WRONG_SCAN.to_owned()),
             _ => {}
         }
     }
-    judgement(verdict, figures)
+    Judgement { violated, ..judgement(verdict, figures) }
 }
 
 fn check_key(

@@ -21,7 +21,7 @@ use checkers_core::history::pairing::Operation;
 use checkers_core::history::{Datum, EventType, History};
 use checkers_core::ranges::{BATCH, CHECKER, SCAN};
 use checkers_core::reason::Reason;
-use checkers_core::verdict::{Evidence, Judgement, OrderEvidence, VIOLATED_FIGURE, Verdict};
+use checkers_core::verdict::{Evidence, Judgement, OrderEvidence, Verdict};
 use requests::Requests;
 use scanned::Absences;
 use std::cell::RefCell;
@@ -50,7 +50,7 @@ impl Claims<'_> {
 
     fn judgement(&self, verdict: Verdict) -> Judgement {
         let (checker, claim) = (CHECKER.to_owned(), self.sentence.to_owned());
-        Judgement { checker, claim, verdict, figures: Vec::new() }
+        Judgement::new(checker, claim, verdict, Vec::new())
     }
 }
 
@@ -65,8 +65,7 @@ impl Violation {
         let evidence =
             OrderEvidence::of(None, evidence_at(history, self.invocations), self.sentence);
         let verdict = Verdict::Invalid { evidence: Box::new(Evidence::Order(evidence)) };
-        let figures = vec![(VIOLATED_FIGURE.to_owned(), self.name.to_owned())];
-        Judgement { figures, ..claims.judgement(verdict) }
+        Judgement { violated: vec![self.name.to_owned()], ..claims.judgement(verdict) }
     }
 }
 

@@ -21,7 +21,7 @@ fn judge(events: Vec<Value>, model: &str, has_atomic_scans: bool) -> String {
     let claims = &Claims { sentence: "", model, has_atomic_scans };
     let all = check(claims, history, &|check| check(budget));
     let worst = all.iter().find(|it| it.word() != "valid").unwrap_or(&all[0]);
-    worst.violated().next().unwrap_or(worst.word()).to_owned()
+    worst.violated.first().map_or(worst.word(), String::as_str).to_owned()
 }
 
 /// Serial operations, each as `F KEY ARGUMENT RESULT`. With the result `?` it is indeterminate.

@@ -192,16 +192,16 @@ impl Expectation {
         let requests =
             probes.as_ref().map(|(_, it)| ("probes".to_owned(), it.requests.to_string()));
         let allowed = ("s allowed".to_owned(), self.deadline.as_secs().to_string());
-        let judgement = Judgement {
-            checker: CHECKER.to_owned(),
-            claim: format!("{target} serves again after its faults are healed"),
-            verdict: of_system
+        let judgement = Judgement::new(
+            CHECKER,
+            format!("{target} serves again after its faults are healed"),
+            of_system
                 .chain(of_node)
                 .chain(of_probes)
                 .chain(of_rare)
                 .fold(Verdict::Valid, Verdict::merge),
-            figures: [allowed].into_iter().chain(requests).collect(),
-        };
+            [allowed].into_iter().chain(requests).collect(),
+        );
         let has_phase = |phase| history.model().phase_start(phase).is_some();
         let healed_ns = Timeline::of(history).last_heal_ns();
         let last_success = history.events().iter().rfind(|event| event.kind == EventType::Ok);

@@ -90,11 +90,12 @@ pub fn violations(
         // The message is all that a user's checker says about the kind of violation.
         ("custom", _) => vec![(evidence.sentence().to_owned(), whole())],
         _ if is_of_registers && check != ranges::CHECKER => judgement
-            .violated()
+            .violated
+            .iter()
             .filter(|it| *it == WRONG_SCAN)
             .map(|it| (it.to_owned(), whole()))
             .collect(),
-        _ => judgement.violated().map(|name| (name.to_owned(), whole())).collect(),
+        _ => judgement.violated.iter().map(|name| (name.to_owned(), whole())).collect(),
     };
     let mut all =
         Vec::from_iter(named.into_iter().map(|(name, evidence)| {

@@ -276,7 +276,8 @@ fn judgement(judgement: &Judgement) -> String {
     for (name, figure) in judgement.figures.iter().filter(|(_, figure)| figure != "0") {
         line!(text, "  {name}: {figure}");
     }
-    for reason in judgement.reasons().into_iter().filter(|it| *it != Reason::Undecided) {
+    for reason in judgement.verdict.reasons().iter().copied().filter(|it| *it != Reason::Undecided)
+    {
         line!(text, "  reason: {}", reason.code());
     }
     text

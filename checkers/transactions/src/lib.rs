@@ -224,5 +224,5 @@ pub fn analyse(
 }
 
 fn judgement(claim: &str, verdict: Verdict, figures: Vec<(String, String)>) -> Judgement {
-    Judgement { checker: CHECKER.to_owned(), claim: claim.to_owned(), verdict, figures }
+    Judgement::new(CHECKER, claim, verdict, figures)
 }

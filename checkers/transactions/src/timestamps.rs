@@ -97,7 +97,7 @@ pub fn check(claim: &str, table: &Table, isolation: Isolation, budget: &Budget<'
             Verdict::Valid
         }
     };
-    Judgement { checker: super::CHECKER.to_owned(), claim: claim.to_owned(), verdict, figures }
+    Judgement::new(super::CHECKER, claim, verdict, figures)
 }
 
 /// What happens at a time. At one and the same, commits come first: a snapshot includes them.

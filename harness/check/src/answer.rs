@@ -50,12 +50,14 @@ impl Answer {
     }
 }
 
-/// Makes the valid verdict of a single checker `unknown`, if there is a doubt.
-pub(super) fn doubt(judged: &mut HistoryVerdict, reason: Reason, why: Option<impl Into<String>>) {
-    if let (Verdict::Valid, Some(why)) = (&judged.verdict, why) {
-        judged.verdict = Verdict::unknown(reason, why);
-        judged.judgements[0].verdict = judged.verdict.clone();
-    }
+/// Unknown if there is a doubt, and otherwise valid.
+pub(super) fn doubt(reason: Reason, why: Option<impl Into<String>>) -> Verdict {
+    why.map_or(Verdict::Valid, |why| Verdict::unknown(reason, why))
+}
+
+/// Unknown if reading the file took an assumption on which a pass would depend.
+pub(super) fn doubt_of_reading(history: &History) -> Verdict {
+    doubt(Reason::Undecided, history.assumptions.doubt())
 }
 
 /// The order of the operations on one key.

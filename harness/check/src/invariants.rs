@@ -1,6 +1,6 @@
 //! An invariant from a file to its verdict.
 
-use super::answer::{Answer, doubt};
+use super::answer::{Answer, doubt, doubt_of_reading};
 use super::conventions::{Reads, adopt_completed_values};
 use super::task::Task;
 use super::{initial, needs, nil_reads, objects};
@@ -8,11 +8,11 @@ use checkers::invariants::{Invariant, Options};
 use checkers_core::history::jsonl::Reading;
 use checkers_core::history::{EventType, History, Value, pairing};
 use checkers_core::reason::Reason;
-use checkers_core::vacuity;
+
 use checkers_core::verdict::Verdict;
 use checkers_linearizable::{Object, Observed, Semantics};
 use harness_config::exit::Failure;
-use harness_run::verdict::judge::{HistoryVerdict, judge_invariant};
+use harness_run::verdict::judge::{HistoryVerdict, judge_invariant, vacuity_of_history};
 
 /// Judges one input.
 pub(super) fn judge(
@@ -23,10 +23,11 @@ pub(super) fn judge(
 ) -> Result<Answer, Failure> {
     let (Task { input, file, .. }, mut notes) = (*task, Vec::new());
     needs::invocations(needs::of_invariant(invariant), file, reading)?;
-    let judge = |history: &History| -> Result<_, Failure> {
+    let judge = |reading: &Reading, doubt: Verdict| -> Result<_, Failure> {
+        let history = &reading.history;
         let extended = initial::with_initial_operations(task.request.args, invariant, history)?;
         let checked = extended.as_ref().unwrap_or(history);
-        let judged = judge_invariant(input, checked, invariant, options);
+        let judged = judge_invariant(input, checked, invariant, options, doubt);
         let added = (checked.len() > history.len()).then(|| {
             let count = checked.len() - history.len();
             format!("--initial is shown as operations in the first {count} events")
@@ -34,15 +35,24 @@ pub(super) fn judge(
         let notes = added.into_iter().chain(objects::type_mismatch(checked, &judged.verdict));
         Ok((Vec::from_iter(notes), judged))
     };
-    let (mut notes_of_check, mut judged) = judge(&reading.history)?;
-    if judged.verdict != Verdict::Valid
+    let at_best = best_verdict(invariant, reading);
+    let (mut notes_of_check, mut judged) = judge(reading, at_best.clone())?;
+    if judged.verdict != at_best
         && let Some(note) = adopt_completed_values(Reads::of_invariant(invariant), reading, file)?
     {
         notes.push(note);
-        (notes_of_check, judged) = judge(&reading.history)?;
+        (notes_of_check, judged) = judge(reading, best_verdict(invariant, reading))?;
     }
     let history = &reading.history;
-    doubt(&mut judged, Reason::Undecided, history.assumptions.doubt());
+    notes.append(&mut notes_of_check);
+    notes.extend(nil_reads::note_on_collections(invariant, history));
+    let last_note = assumption(invariant, options, &judged).map(str::to_owned);
+    Ok(Answer { last_note, ..Answer::new(input, notes, judged) })
+}
+
+/// The verdict on a file in which the invariant holds.
+fn best_verdict(invariant: Invariant, reading: &Reading) -> Verdict {
+    let history = &reading.history;
     let vanished = |index| {
         format!(
             "line {}: the last read of a written key failed because the key does not exist; if \
@@ -50,13 +60,10 @@ pub(super) fn judge(
             reading.line(index)
         )
     };
-    doubt(&mut judged, Reason::TooFewOperations, vacuity::untested(history));
-    doubt(&mut judged, Reason::Undecided, history.vanished_key().map(vanished));
-    doubt(&mut judged, Reason::TooFewOperations, unobserved(invariant, history));
-    notes.append(&mut notes_of_check);
-    notes.extend(nil_reads::note_on_collections(invariant, history));
-    let last_note = assumption(invariant, options, &judged).map(str::to_owned);
-    Ok(Answer { last_note, ..Answer::new(input, notes, judged) })
+    doubt_of_reading(history)
+        .merge(vacuity_of_history(history))
+        .merge(doubt(Reason::Undecided, history.vanished_key().map(vanished)))
+        .merge(doubt(Reason::TooFewOperations, unobserved(invariant, history)))
 }
 
 /// Why no result depends on the writes, for the invariants that do not require that themselves.
@@ -87,7 +94,7 @@ fn assumption(
     options: &Options,
     judged: &HistoryVerdict,
 ) -> Option<&'static str> {
-    let found = |kind: &str| judged.judgements[0].figures.iter().any(|(name, _)| name == kind);
+    let found = |kind: &str| judged.judgements[0].violated.iter().any(|rule| rule == kind);
     match (invariant, &judged.verdict) {
         (Invariant::Bank, _) if options.total.is_none() && found("wrong-total") => Some(
             "the expected total was assumed from the first read, which may itself be the wrong \

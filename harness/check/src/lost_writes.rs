@@ -6,7 +6,7 @@ use checkers::final_state::{DataModel, FinalState, Requirements};
 use checkers::invariants::Invariant;
 use checkers_core::history::History;
 use checkers_linearizable::Object;
-use harness_run::verdict::judge::{HistoryVerdict, Question};
+use harness_run::verdict::judge::Question;
 
 /// The acknowledged writes that the marked final reads lack.
 pub(super) fn count(model: &Model, history: &History) -> usize {
@@ -31,12 +31,12 @@ pub(super) fn count(model: &Model, history: &History) -> usize {
     FinalState::of(history, Requirements::new(model)).lost_writes()
 }
 
-/// Adds the count to the figures, and returns a note about it, unless it is zero.
-pub(super) fn report(lost: usize, verdict: &mut HistoryVerdict) -> Option<String> {
-    let judgement = verdict.judgements.first_mut().filter(|_| lost > 0)?;
-    judgement.figures.push(("lost writes".to_owned(), lost.to_string()));
-    Some(format!(
-        "{lost} acknowledged writes are missing from the final reads; the verdict covers only the \
-         consistency model"
-    ))
+/// Nothing if no write is lost.
+pub(super) fn note(lost: usize) -> Option<String> {
+    (lost > 0).then(|| {
+        format!(
+            "{lost} acknowledged writes are missing from the final reads; the verdict covers only \
+             the consistency model"
+        )
+    })
 }

@@ -101,7 +101,7 @@ pub(super) fn second_opinion(
         Verdict::Valid
     } else {
         let spend = Spend { time: spend.time.min(SECOND_OPINION_MAX), ..spend };
-        judge_object("", history, &strict, spend).verdict
+        judge_object("", history, &strict, Verdict::Valid, spend).verdict
     };
     let verdict = match verdict {
         Verdict::Valid => "also valid".to_owned(),

@@ -1,6 +1,6 @@
 //! Objects from a file to their verdict, and to an order that explains them if it is asked for.
 
-use super::answer::{Answer, doubt};
+use super::answer::{Answer, doubt, doubt_of_reading};
 use super::conventions::{Reads, adopt_completed_values};
 use super::task::Task;
 use super::{needs, nil_reads, print};
@@ -37,18 +37,25 @@ pub(super) fn judge(
     }
     let question = as_written.as_ref().unwrap_or(asked);
     let spend = task.spend(reading.history.len());
-    let mut verdict = judge_object(input, &reading.history, question, spend);
-    if verdict.verdict != Verdict::Valid
+    let judge = |history: &History| {
+        let unobserved = Observed::of(history, question.object, &question.semantics).why_vacuous();
+        let at_best = doubt_of_reading(history).merge(doubt(Reason::TooFewOperations, unobserved));
+        let judged = judge_object(input, history, question, at_best.clone(), spend);
+        let is_consistent = judged.verdict == at_best;
+        (judged, is_consistent)
+    };
+    let (mut verdict, mut is_consistent) = judge(&reading.history);
+    if !is_consistent
         && let Some(note) = adopt_completed_values(Reads::of_object(asked.object), reading, file)?
     {
         notes.push(note);
-        verdict = judge_object(input, &reading.history, question, spend);
+        (verdict, is_consistent) = judge(&reading.history);
     }
     let history = &reading.history;
     notes.extend(failed_write(reading, file, &verdict.verdict));
     notes.extend(type_mismatch(history, &verdict.verdict));
     // Only what could not be judged can have been no history of this object at all.
-    if let Verdict::Unknown { .. } = verdict.verdict {
+    if !is_consistent && matches!(verdict.verdict, Verdict::Unknown { .. }) {
         match checkers_linearizable::unfit(history, question.object, &question.semantics) {
             Some(Unfit::Operation { index, problem }) => {
                 let line = reading.line(index);
@@ -62,13 +69,6 @@ pub(super) fn judge(
             Some(Unfit::Nothing) | None => {}
         }
     }
-    doubt(&mut verdict, Reason::Undecided, history.assumptions.doubt());
-    let is_consistent = verdict.verdict == Verdict::Valid;
-    doubt(
-        &mut verdict,
-        Reason::TooFewOperations,
-        Observed::of(history, question.object, &question.semantics).why_vacuous(),
-    );
     let mut answer = Answer::new(input, notes, verdict);
     if args.linearization && answer.verdict.verdict == Verdict::Valid {
         match linearize(history, question, spend) {
@@ -76,7 +76,7 @@ pub(super) fn judge(
             Err(why) => answer.notes.push(format!("no linearization to show: {why}")),
         }
     }
-    if is_consistent {
+    if is_consistent && history.assumptions.doubt().is_none() {
         reading.history.take_unsaid_for_nil();
         let (history, stats) = (&reading.history, &answer.verdict.stats);
         answer.last_note = nil_reads::second_opinion(args, asked, history, stats, spend);

@@ -5,7 +5,7 @@
 //!                 --> account for every field --> check under the other plausible meanings
 //! ```
 
-use super::answer::{Answer, doubt};
+use super::answer::Answer;
 use super::fields::FieldCheck;
 use super::model::Model;
 use super::program::Programs;
@@ -16,7 +16,7 @@ use super::{
 };
 use checkers_core::history::import::Format;
 use checkers_core::history::jsonl::Reading;
-use checkers_core::reason::Reason;
+
 use checkers_core::verdict::Verdict;
 use harness_case::cli::functions::EventOrder;
 use harness_config::exit::Failure;
@@ -87,7 +87,7 @@ fn judge_history(
 
     notes.extend(has_unused_fields.then(|| fields.note_on_others(task, &reading)).flatten());
     notes.append(&mut answer.notes);
-    notes.extend(lost_writes::report(lost, &mut answer.verdict));
+    notes.extend(lost_writes::note(lost));
     notes.extend(transactions::draw(task, &answer.verdict.verdict));
     Ok(Answer { notes, history: task.request.keeps_history.then_some(reading.history), ..answer })
 }
@@ -99,7 +99,7 @@ fn check(
     format: Format,
     programs: &mut Programs,
 ) -> Result<Answer, Failure> {
-    let mut answer = match task.request.model {
+    let answer = match task.request.model {
         Model::BuiltIn(Question::Object(question)) => {
             objects::judge(task, question, reading, format)
         }
@@ -112,6 +112,6 @@ fn check(
         Model::Workload(workload, claim) => Ok(workloads::judge(task, workload, claim, reading)),
         Model::Program(_) => programs.judge(task, reading),
     }?;
-    doubt(&mut answer.verdict, Reason::Undecided, reading.history.assumptions.doubt());
+
     Ok(Answer { format: Some(format), ..answer })
 }

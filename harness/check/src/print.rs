@@ -3,7 +3,7 @@
 use super::answer::{Answer, KeyOrder};
 use checkers_core::history::{History, Value, pairing};
 
-use checkers_core::verdict::{Evidence, Judgement, Verdict};
+use checkers_core::verdict::{Evidence, Verdict};
 use checkers_linearizable::order::Linearization;
 use harness_case::cli::check::CheckArgs;
 use harness_config::exit::Failure;
@@ -34,8 +34,9 @@ pub(super) fn all(args: &CheckArgs, results: &[Result<Answer, Failure>]) -> Resu
         say(&table(&answers));
     }
     let unknown = answers.iter().filter(|it| matches!(it.verdict.verdict, Verdict::Unknown { .. }));
-    let reasons =
-        Vec::from_iter(unknown.flat_map(|it| &it.verdict.judgements).flat_map(Judgement::reasons));
+    let reasons = Vec::from_iter(
+        unknown.flat_map(|it| &it.verdict.judgements).flat_map(|it| it.verdict.reasons()).copied(),
+    );
     if !reasons.is_empty() {
         say(remedies::describe(reasons).trim_end());
     }

@@ -1,6 +1,6 @@
 //! A history against the model program that `--model` names.
 
-use super::answer::Answer;
+use super::answer::{Answer, doubt_of_reading};
 use super::model::Model;
 use super::needs;
 use super::task::Task;
@@ -11,7 +11,7 @@ use checkers_linearizable::program::{Declarations, ProgramModel, warning};
 use harness_case::TestCase;
 use harness_config::exit::Failure;
 use harness_run::model_processes::ModelProcesses;
-use harness_run::verdict::judge::{judge_within, merged};
+use harness_run::verdict::judge::{judge_within, merged_with_doubt};
 use harness_store::RunDir;
 use std::path::Path;
 
@@ -37,9 +37,10 @@ impl Programs {
             model.check(&claim, history, budget)
         });
         // The cache of a model that has misbehaved cannot be trusted.
-        self.kept.take_if(|_| !judgement.reasons().is_empty());
+        self.kept.take_if(|_| !judgement.verdict.reasons().is_empty());
         let last_note = warning(&judgement);
-        let answer = Answer::new(task.input, Vec::new(), merged(vec![judgement], stats(history)));
+        let judged = merged_with_doubt(vec![judgement], doubt_of_reading(history), stats(history));
+        let answer = Answer::new(task.input, Vec::new(), judged);
         Ok(Answer { last_note, may_lack_fields: false, ..answer })
     }
 

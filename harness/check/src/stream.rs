@@ -119,7 +119,7 @@ pub(super) fn judge(
         let task = Task { request, input, file: &file, began: Instant::now() };
         meanings::refuse_ambiguity(&task, &Reading::of(history), &answer, false, &mut |other| {
             let spend = task.spend(other.history.len());
-            Some(judge_object(input, &other.history, question, spend).verdict)
+            Some(judge_object(input, &other.history, question, Verdict::Valid, spend).verdict)
         })?;
     }
     answer.notes.extend(fields.describe_others(input, &events.assumptions()));

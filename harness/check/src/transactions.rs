@@ -1,6 +1,6 @@
 //! Transactions from a history to their verdict. Each independent key is checked by itself.
 
-use super::answer::{Answer, doubt};
+use super::answer::{Answer, doubt, doubt_of_reading};
 use super::model::Model;
 use super::task::Task;
 use super::{drawings, independent, lost_writes, needs};
@@ -9,7 +9,7 @@ use checkers_core::history::History;
 use checkers_core::history::import::Format;
 use checkers_core::history::jsonl::Reading;
 use checkers_core::reason::Reason;
-use checkers_core::stats::stats;
+use checkers_core::stats::{Stats, stats};
 use checkers_core::verdict::{Judgement, Verdict};
 use checkers_linearizable::multi_register::{
     MultiRegister, has_deletes, has_reads, has_repeated_values,
@@ -19,7 +19,7 @@ use checkers_transactions::lattice;
 use checkers_transactions::{Kind, ReadError, Table, collect, has_acknowledged_read};
 use harness_config::exit::Failure;
 use harness_run::verdict::judge::{
-    HistoryVerdict, Question, Spend, TxnQuestion, judge_transactions, judge_within, merged,
+    Question, Spend, TxnQuestion, judge_transactions, judge_within, merged_with_doubt,
 };
 use rayon::prelude::*;
 
@@ -54,14 +54,12 @@ pub(super) fn judge_without_history(task: &Task<'_>) -> Option<Result<Answer, Fa
         }
     };
     let tables = [(None, reading.table)];
-    let mut answer = judge_tables(task, asked, &tables, 0);
-    if may_need_search(asked, &tables, &answer.verdict.verdict)
-        && let Ok(loaded) = task.load()
-        && has_repeated_values(&loaded.reading.history)
-    {
-        let history = &loaded.reading.history;
-        decide_by_search(history, asked, task.spend(history.len()), &mut answer.verdict);
-    }
+    let search = |claim: &str| {
+        let history = task.load().ok()?.reading.history;
+        has_repeated_values(&history)
+            .then(|| search(claim, &history, asked, task.spend(history.len())))?
+    };
+    let mut answer = judge_tables(task, asked, &tables, None, &search);
     answer.notes.splice(..0, reading.torn.map(|torn| format!("{name}: {torn}")));
     answer.notes.extend(draw(task, &answer.verdict.verdict));
     Some(Ok(Answer { format: Some(format), ..answer }))
@@ -86,25 +84,25 @@ pub(super) fn judge(
     };
     let named = tables.into_iter().map(|(key, table)| (key.map(|it| history.text(it)), table));
     let tables = Vec::from_iter(named);
-    let mut answer = judge_tables(task, asked, &tables, history.len());
-    if tables.len() > 1 {
-        answer.verdict.stats = stats(history);
-    }
-    if may_need_search(asked, &tables, &answer.verdict.verdict) && has_repeated_values(history) {
-        decide_by_search(history, asked, task.spend(history.len()), &mut answer.verdict);
-    }
-    Ok(answer)
+    let search = |claim: &str| {
+        has_repeated_values(history)
+            .then(|| search(claim, history, asked, task.spend(history.len())))?
+    };
+    Ok(judge_tables(task, asked, &tables, Some(history), &search))
 }
 
 /// The table of each independent key.
 type Tables<'a> = [(Option<&'a str>, Table)];
 
+/// `search` gives the result for a claim that cycles cannot decide, if it can.
 fn judge_tables(
     task: &Task<'_>,
     asked: &TxnQuestion,
     tables: &Tables<'_>,
-    events: usize,
+    history: Option<&History>,
+    search: &dyn Fn(&str) -> Option<Judgement>,
 ) -> Answer {
+    let events = history.map_or(0, History::len);
     let left_out = tables.iter().flat_map(|(_, table)| table.left_out()).take(LEFT_OUT_MAX);
     let mut notes =
         Vec::from_iter(left_out.map(|left| format!("ignored: {left}, which are not transactions")));
@@ -125,29 +123,33 @@ fn judge_tables(
         },
         || tables.iter().map(|(_, table)| count_lost_in_table(table)).sum(),
     );
-    let is_vacuous = |it: &HistoryVerdict| it.verdict.is_vacuous();
-    let mut all = Vec::from_iter(tested.iter().map(|(key, _)| *key).zip(all));
-    if !all.iter().all(|(_, it)| is_vacuous(it)) {
-        all.retain(|(_, it)| !is_vacuous(it));
+    let mut all =
+        Vec::from_iter(tested.iter().zip(all).map(|((key, table), it)| (*key, table, it)));
+    if !all.iter().all(|(.., it)| it.verdict.is_vacuous()) {
+        all.retain(|(.., it)| !it.verdict.is_vacuous());
     }
-    let first = |word| all.iter().find(|(_, it)| it.verdict.word() == word);
+    let first = |word| all.iter().find(|(.., it)| it.verdict.word() == word);
     let decisive = first("invalid").or(first("unknown"));
-    let mut verdict = decisive.unwrap_or(&all[0]).1.clone();
-    if let (Some(key), true) = (decisive.and_then(|(key, _)| *key), tables.len() > 1) {
+    let (_, table, of_key) = decisive.unwrap_or(&all[0]);
+    let mut figures = of_key.figures.clone();
+    if let (Some(key), true) = (decisive.and_then(|(key, ..)| *key), tables.len() > 1) {
         notes.push(independent::note_on_decisive_key(key));
     } else if tables.len() > 1 {
-        let figures = &mut verdict.judgements[0].figures;
-        figures
-            .retain(|figure| all.iter().all(|(_, it)| it.judgements[0].figures.contains(figure)));
+        figures.retain(|figure| all.iter().all(|(.., it)| it.figures.contains(figure)));
         figures.retain(|(_, text)| text.parse::<u64>().is_err());
         figures.push(("independent keys".to_owned(), tables.len().to_string()));
     }
-    doubt(
-        &mut verdict,
-        Reason::TooFewOperations,
-        (!tables.iter().any(|it| has_acknowledged_read(&it.1))).then_some(NO_READ),
-    );
-    notes.extend(lost_writes::report(lost, &mut verdict));
+    let by_search = may_need_search(asked, tables, &of_key.verdict).then(|| search(&of_key.claim));
+    let judgement = by_search.flatten().unwrap_or_else(|| Judgement { figures, ..of_key.clone() });
+    let has_reads = tables.iter().any(|(_, table)| has_acknowledged_read(table));
+    let at_best = doubt(Reason::TooFewOperations, (!has_reads).then_some(NO_READ))
+        .merge(history.map_or(Verdict::Valid, doubt_of_reading));
+    let stats = match history {
+        Some(history) if tables.len() > 1 => stats(history),
+        _ => Stats { functions: vec![table.counts()], phases: Vec::new() },
+    };
+    let verdict = merged_with_doubt(vec![judgement], at_best, stats);
+    notes.extend(lost_writes::note(lost));
     let may_lack_fields = tables.iter().any(|(_, it)| it.may_lack_fields() && !it.is_empty());
     Answer { may_lack_fields, ..Answer::new(task.input, notes, verdict) }
 }
@@ -163,40 +165,32 @@ fn may_need_search(asked: &TxnQuestion, tables: &Tables<'_>, verdict: &Verdict) 
 fn judge_with_deletes(task: &Task<'_>, asked: &TxnQuestion, history: &History) -> Answer {
     let why = "with deletes, only strict serializability can be decided: no order of the \
                transactions was found that follows real time";
-    let judgement = Judgement {
-        checker: "rw-register".to_owned(),
-        claim: format!("{} claims {} transactions", task.input, asked.promise),
-        verdict: Verdict::unknown(Reason::Undecided, why.to_owned()),
-        figures: Vec::new(),
-    };
-    let mut verdict = merged(vec![judgement], stats(history));
-    decide_by_search(history, asked, task.spend(history.len()), &mut verdict);
-    doubt(&mut verdict, Reason::TooFewOperations, (!has_reads(history)).then_some(NO_READ));
-    Answer::new(task.input, Vec::new(), verdict)
+    let claim = format!("{} claims {} transactions", task.input, asked.promise);
+    let judgement =
+        search(&claim, history, asked, task.spend(history.len())).unwrap_or_else(|| {
+            Judgement::new(
+                "rw-register",
+                claim,
+                Verdict::unknown(Reason::Undecided, why),
+                Vec::new(),
+            )
+        });
+    let at_best = doubt(Reason::TooFewOperations, (!has_reads(history)).then_some(NO_READ))
+        .merge(doubt_of_reading(history));
+    Answer::new(task.input, Vec::new(), merged_with_doubt(vec![judgement], at_best, stats(history)))
 }
 
 /// Where values repeat, cycles decide nothing. A linearization satisfies every consistency model,
-/// and without one the strictest is violated.
-fn decide_by_search(
-    history: &History,
-    asked: &TxnQuestion,
-    spend: Spend,
-    judged: &mut HistoryVerdict,
-) {
+/// and without one the strictest is violated. Nothing if the search decides neither.
+fn search(claim: &str, history: &History, asked: &TxnQuestion, spend: Spend) -> Option<Judgement> {
     let found = judge_within(spend, &|| false, |budget| {
-        check_model(
-            &judged.judgements[0].claim,
-            history,
-            &MultiRegister,
-            &Semantics::STRICT,
-            budget,
-        )
+        check_model(claim, history, &MultiRegister, &Semantics::STRICT, budget)
     });
     let is_strict = asked.options.models.iter().any(|it| it == lattice::Model::StrictSerializable);
-    if found.verdict == Verdict::Valid
-        || is_strict && matches!(found.verdict, Verdict::Invalid { .. })
-    {
-        (judged.verdict, judged.judgements) = (found.verdict.clone(), vec![found]);
+    match found.verdict {
+        Verdict::Valid => Some(found),
+        Verdict::Invalid { .. } if is_strict => Some(found),
+        _ => None,
     }
 }
 

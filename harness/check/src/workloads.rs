@@ -1,6 +1,6 @@
 //! A history of one of Tribunal's workloads, for the models that only its own checkers decide.
 
-use super::answer::{Answer, doubt};
+use super::answer::{Answer, doubt, doubt_of_reading};
 use super::task::Task;
 use checkers::ranges::has_observed_write;
 use checkers_core::history::jsonl::Reading;
@@ -32,11 +32,12 @@ pub(super) fn judge(
         );
         let (checker, claim) = (workload.name.to_owned(), format!("{} claims {claim}", task.input));
         let verdict = Verdict::unknown(Reason::Undecided, why);
-        let judgement = Judgement { checker, claim, verdict, figures: Vec::new() };
+        let judgement = Judgement::new(checker, claim, verdict, Vec::new());
         return Answer::new(task.input, Vec::new(), merged(vec![judgement], stats(history)));
     }
-    let mut judged = judge_workload(task.input, history, (workload, claim), spend);
     let is_unobserved = has_scans && !has_observed_write(history);
-    doubt(&mut judged, Reason::TooFewOperations, is_unobserved.then_some(NO_READ));
+    let at_best = doubt(Reason::TooFewOperations, is_unobserved.then_some(NO_READ))
+        .merge(doubt_of_reading(history));
+    let judged = judge_workload(task.input, history, (workload, claim), at_best, spend);
     Answer::new(task.input, Vec::new(), judged)
 }

@@ -54,7 +54,7 @@ pub struct Cluster {
 /// Builds the cluster, starts every node, waits until all serve and one leads, and sets a user's
 /// system up, unless the run is `interrupted`. Nodes get disks that can fail and clocks that can
 /// skew only if a fault `needs` them.
-pub fn start_with(
+pub fn start(
     case: &TestCase,
     run: &RunDir,
     deployment: &dyn Deployment,
@@ -231,15 +231,7 @@ fn node_specs(case: &TestCase) -> Vec<NodeSpec> {
 pub fn on_fresh_keys(
     clients: Vec<AnyClient>,
     interface: Interface,
-    deployment: &dyn Deployment,
-) -> Vec<AnyClient> {
-    on_fresh_keys_if(deployment.may_hold_earlier_data(), clients, interface)
-}
-
-pub(crate) fn on_fresh_keys_if(
     has_earlier_data: bool,
-    clients: Vec<AnyClient>,
-    interface: Interface,
 ) -> Vec<AnyClient> {
     if !has_earlier_data {
         return clients;

@@ -98,14 +98,14 @@ impl HistoryMask {
     }
 }
 
-/// Masks a checked history and what its verdict quotes. Returns the true history if it differs.
+/// Masks a checked history. Returns the verdict with masked quotations, and the true history if it
+/// differs.
 pub(crate) fn conceal(
     case: &TestCase,
     history: &mut History,
-    judged: &mut HistoryVerdict,
-) -> Option<History> {
-    let masked = HistoryMask::of(case).history(history)?;
-    let judgements = judged.judgements.drain(..).map(|it| mask_judgement(it, history)).collect();
-    *judged = merged(judgements, judged.stats.clone());
-    Some(std::mem::replace(history, masked))
+    judged: HistoryVerdict,
+) -> (HistoryVerdict, Option<History>) {
+    let Some(masked) = HistoryMask::of(case).history(history) else { return (judged, None) };
+    let judgements = judged.judgements.into_iter().map(|it| mask_judgement(it, history)).collect();
+    (merged(judgements, judged.stats), Some(std::mem::replace(history, masked)))
 }

@@ -124,5 +124,5 @@ fn catch_panic(name: &str, claim: &str, check: impl FnOnce() -> Judgement) -> Ju
 }
 
 fn result(name: &str, claim: &str, verdict: Verdict) -> Judgement {
-    Judgement { checker: name.to_owned(), claim: claim.to_owned(), verdict, figures: Vec::new() }
+    Judgement::new(name, claim, verdict, Vec::new())
 }

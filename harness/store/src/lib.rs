@@ -374,7 +374,7 @@ impl RunDir {
     ) -> Result<(), Failure> {
         let document = serde_json::json!({
             "format": FORMAT, "verdict": verdict.word(), "judgements": judgements,
-            "reasons": checkers_core::verdict::reported(checkers_core::verdict::unknown_reasons(judgements)),
+            "reasons": checkers_core::verdict::reported(&checkers_core::verdict::unknown_reasons(judgements)),
         });
         self.write_json("verdict.json", &document)
     }

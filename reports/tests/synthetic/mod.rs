@@ -315,7 +315,7 @@ fn figures(history: &History) -> Vec<(String, String)> {
 
 fn judgement(checker: &str, claim: &str, verdict: Verdict, history: &History) -> Judgement {
     let (checker, claim) = (checker.to_owned(), claim.to_owned());
-    Judgement { checker, claim, verdict, figures: figures(history) }
+    Judgement::new(checker, claim, verdict, figures(history))
 }
 
 /// What checkers would have said, with the planted contradiction found or overlooked.

@@ -130,14 +130,8 @@ pub trait SimulatedServers {
         None
     }
 
-    /// Replaces the clients, which have to be idle, by new ones without a session.
-    fn replace_clients(&mut self) {}
-
-    /// The same for the clients from this one on.
-    #[doc(hidden)]
-    fn replace_clients_from(&mut self, _first: u32) {
-        self.replace_clients();
-    }
+    /// Replaces the clients from this one on, which have to be idle, by new ones without a session.
+    fn replace_clients(&mut self, _first: u32) {}
 
     /// See [`crate::child_exits::ChildExits::take_permanent_errors`].
     #[doc(hidden)]

@@ -119,7 +119,7 @@ pub fn check(target: &str, history: &History, disk_faults: &[DiskFault]) -> Judg
         ("stops under disk faults".to_owned(), stops.count().to_string()),
     ];
     let (checker, claim) = ("crashes".to_owned(), format!("the nodes of {target} do not crash"));
-    Judgement { checker, claim, verdict, figures }
+    Judgement::new(checker, claim, verdict, figures)
 }
 
 /// The evidence of each crash by itself. That of [`check`] has only the first few.

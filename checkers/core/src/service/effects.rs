@@ -175,12 +175,7 @@ impl Submissions {
 
 /// Judges the recorded listing.
 pub fn check(claim: &str, history: &History, _: &Budget<'_>) -> Judgement {
-    let judgement = |verdict, figures| Judgement {
-        checker: CHECKER.to_owned(),
-        claim: claim.to_owned(),
-        verdict,
-        figures,
-    };
+    let judgement = |verdict, figures| Judgement::new(CHECKER, claim, verdict, figures);
     let unknown = |reason, why: String| judgement(Verdict::unknown(reason, why), Vec::new());
     let Some((index, listing)) = Listing::all_in(history).last() else {
         return unknown(

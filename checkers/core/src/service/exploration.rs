@@ -266,7 +266,7 @@ pub fn check(target: &str, history: &History) -> Vec<Judgement> {
     };
     let judgement = |checker: &str, claim: &str, verdict| {
         let (checker, claim) = (checker.to_owned(), format!("{target} {claim}"));
-        Judgement { checker, claim, verdict, figures: Vec::new() }
+        Judgement::new(checker, claim, verdict, Vec::new())
     };
     let of_effects = result.effects.map(|effects| {
         let is_counted = effects.as_ref().is_ok_and(|it| it.expected > 0);

@@ -122,5 +122,5 @@ pub fn check(claim: &str, history: &History, _: &Budget<'_>) -> Judgement {
     };
     let figures = [("named tests", run.tests.len()), ("failed", failed.len())];
     let figures = figures.map(|(name, count)| (name.to_owned(), count.to_string())).into();
-    Judgement { checker: CHECKER.to_owned(), claim: claim.to_owned(), verdict, figures }
+    Judgement::new(CHECKER, claim, verdict, figures)
 }

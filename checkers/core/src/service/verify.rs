@@ -130,10 +130,10 @@ pub fn check(target: &str, history: &History, has_verify: bool) -> Option<Judgem
     let missing = is_cut_short
         .then(|| Verdict::unknown(Reason::IncompleteRun, "the run ended before `verify` ran"));
     let verdicts = missing.into_iter().chain(all.iter().map(|(index, it)| it.verdict(*index)));
-    Some(Judgement {
-        checker: CHECKER.to_owned(),
-        claim: format!("{target} keeps its invariants"),
-        verdict: verdicts.reduce(Verdict::merge)?,
-        figures: vec![("evaluations".to_owned(), all.len().to_string())],
-    })
+    Some(Judgement::new(
+        CHECKER,
+        format!("{target} keeps its invariants"),
+        verdicts.reduce(Verdict::merge)?,
+        vec![("evaluations".to_owned(), all.len().to_string())],
+    ))
 }

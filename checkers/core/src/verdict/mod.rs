@@ -12,7 +12,6 @@ mod stored;
 
 use crate::reason::{Reason, Reasons};
 use serde::{Deserialize, Serialize};
-use stored::StoredJudgement;
 
 /// What a checker decided.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -89,9 +88,8 @@ impl Verdict {
     }
 }
 
-/// A checker's name, the claim it judged, what it decided, and the figures worth keeping.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(from = "StoredJudgement", into = "StoredJudgement")]
+/// The result of one check.
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Judgement {
     /// The checker: `linearizable`, `vacuity`, ...
     pub checker: String,
@@ -99,23 +97,37 @@ pub struct Judgement {
     pub claim: String,
     /// What was decided.
     pub verdict: Verdict,
+    /// Why a valid verdict is no pass.
+    pub exemption: Option<Exemption>,
+    /// The rules that were violated, in a check with several.
+    pub violated: Vec<String>,
+    /// Beside a violated consistency model, the strongest one that held, in words.
+    pub strongest_held: Option<String>,
     /// Figures for the reader, in order: `("keys checked", "182")`.
     pub figures: Vec<(String, String)>,
 }
 
-/// The first figure of a skipped check, which says why it had no evidence.
-const SKIPPED_FIGURE: &str = "skipped";
+/// Why a check counts neither for nor against a system.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Exemption {
+    /// It had no evidence.
+    Skipped {
+        /// What was missing.
+        why: String,
+    },
+    /// The user has turned it off.
+    NotEnforced {
+        /// What it would have objected to.
+        finding: String,
+    },
+}
 
 /// What a reader sees in place of the name of the check `vacuity`.
 #[doc(hidden)]
 pub const ENOUGH_TESTED: &str = "enough tested";
 
-/// The name of a rule that was violated, in a check with several. Such figures are not shown.
-pub const VIOLATED_FIGURE: &str = "violated";
-
-/// The figure of a violated consistency model that names the strongest one that held.
-#[doc(hidden)]
-pub const HELD_FIGURE: &str = "strongest claim that held";
+/// What a reader sees before [`Judgement::strongest_held`].
+pub const STRONGEST_HELD: &str = "strongest claim that held";
 
 /// The judgement that decides a run: the first of the greatest verdict, except that a system that
 /// did not recover is why other checks are undecided.
@@ -129,8 +141,8 @@ pub fn decisive(judgements: &[Judgement]) -> Option<&Judgement> {
 
 /// Why the merged verdict is unknown, the decisive reason first; empty if it is not unknown.
 pub fn unknown_reasons(judgements: &[Judgement]) -> Vec<Reason> {
-    let mut reasons = decisive(judgements).map_or_default(Judgement::reasons);
-    for reason in judgements.iter().flat_map(Judgement::reasons) {
+    let mut reasons = decisive(judgements).map_or_default(|it| it.verdict.reasons().to_vec());
+    for &reason in judgements.iter().flat_map(|it| it.verdict.reasons()) {
         if !reasons.is_empty() && !reasons.contains(&reason) {
             reasons.push(reason);
         }
@@ -140,15 +152,28 @@ pub fn unknown_reasons(judgements: &[Judgement]) -> Vec<Reason> {
 
 /// The codes that JSON gives for these reasons, in order and each once.
 #[doc(hidden)]
-pub fn reported(reasons: Vec<Reason>) -> Vec<Reason> {
+pub fn reported(reasons: &[Reason]) -> Vec<Reason> {
     let mut seen = std::collections::BTreeSet::new();
-    reasons.into_iter().map(Reason::reported).filter(|reason| seen.insert(*reason)).collect()
+    reasons.iter().map(|it| it.reported()).filter(|reason| seen.insert(*reason)).collect()
 }
 
 impl Judgement {
-    /// Why it is unknown: at least one reason, and none for any other verdict.
-    pub fn reasons(&self) -> Vec<Reason> {
-        self.verdict.reasons().to_vec()
+    /// The result of a check that had evidence, and has a single rule.
+    pub fn new(
+        checker: impl Into<String>,
+        claim: impl Into<String>,
+        verdict: Verdict,
+        figures: Vec<(String, String)>,
+    ) -> Self {
+        Self {
+            checker: checker.into(),
+            claim: claim.into(),
+            verdict,
+            exemption: None,
+            violated: Vec::new(),
+            strongest_held: None,
+            figures,
+        }
     }
 
     /// Whether it is unknown for this reason.
@@ -159,26 +184,28 @@ impl Judgement {
     /// Marks a valid judgement as one that had no evidence. It does not change the run's verdict.
     #[must_use]
     pub fn skipped_if(mut self, lacks_evidence: bool, why: &str) -> Self {
-        if lacks_evidence && self.verdict == Verdict::Valid && self.why_skipped().is_none() {
-            self.figures.insert(0, (SKIPPED_FIGURE.to_owned(), why.to_owned()));
+        if lacks_evidence && self.has_passed() {
+            self.exemption = Some(Exemption::Skipped { why: why.to_owned() });
         }
         self
     }
 
-    /// The names of the rules that were violated, if the check has recorded them.
-    #[doc(hidden)]
-    pub fn violated(&self) -> impl Iterator<Item = &str> {
-        self.figures.iter().filter(|it| it.0 == VIOLATED_FIGURE).map(|(_, name)| name.as_str())
+    /// Whether the claim was tested and held.
+    pub fn has_passed(&self) -> bool {
+        self.verdict == Verdict::Valid && self.exemption.is_none()
     }
 
     /// Why the check tested nothing, if it was skipped.
     pub fn why_skipped(&self) -> Option<&str> {
-        self.figures.first().filter(|(name, _)| name == SKIPPED_FIGURE).map(|(_, why)| why.as_str())
+        match &self.exemption {
+            Some(Exemption::Skipped { why }) => Some(why),
+            _ => None,
+        }
     }
 
     /// The word of its verdict, or `skipped`.
     pub fn word(&self) -> &'static str {
-        self.why_skipped().map_or(self.verdict.word(), |_| SKIPPED_FIGURE)
+        self.why_skipped().map_or(self.verdict.word(), |_| "skipped")
     }
 
     /// What went wrong, for a headline. Nothing unless it is invalid, and nothing for a consistency

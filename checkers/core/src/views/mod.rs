@@ -214,10 +214,10 @@ pub fn check(target: &str, history: &History) -> Judgement {
         .chain([("comparisons of replicas".to_owned(), summary.replica_comparisons)])
         .chain(transitions.map(|(name, count)| (format!("across {name}"), *count)))
         .filter(|(_, count)| *count > 0);
-    Judgement {
-        checker: CHECKER.to_owned(),
-        claim: format!("the answers of {target} depend only on the calls that change its data"),
+    Judgement::new(
+        CHECKER,
+        format!("the answers of {target} depend only on the calls that change its data"),
         verdict,
-        figures: figures.map(|(name, count)| (name, count.to_string())).collect(),
-    }
+        figures.map(|(name, count)| (name, count.to_string())).collect(),
+    )
 }

@@ -76,12 +76,7 @@ impl Anomalies {
 
 /// Checks a history. Unless reads are current, they may return an older revision.
 pub fn check(claim: &str, history: &History, reads_are_current: bool) -> Judgement {
-    let judge = |verdict, figures| Judgement {
-        checker: CHECKER.to_owned(),
-        claim: claim.to_owned(),
-        verdict,
-        figures,
-    };
+    let judge = |verdict, figures| Judgement::new(CHECKER, claim, verdict, figures);
     if let Some(why) = operations::find_malformed(history) {
         return judge(Verdict::unknown(Reason::Undecided, why), Vec::new());
     }

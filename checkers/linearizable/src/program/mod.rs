@@ -21,7 +21,7 @@ use checkers_core::budget::Budget;
 use checkers_core::history::{EventType, History};
 use checkers_core::reason::Reason;
 use checkers_core::vacuity::UNTESTED;
-use checkers_core::verdict::{Evidence, Judgement, OrderEvidence, VIOLATED_FIGURE, Verdict};
+use checkers_core::verdict::{Evidence, Judgement, OrderEvidence, Verdict};
 use checkers_core::words::quoted;
 use lookahead::Lookahead;
 use protocol::{CHARS_MAX, ModelError};
@@ -181,8 +181,7 @@ impl Adapter<'_> {
             (None, Verdict::Invalid { evidence }) => {
                 self.state_where_it_begins(evidence);
                 self.add_reasons(evidence, rounds.illegal().map(|part| &calls.parts[part]));
-                let name = impossible_function(evidence);
-                judgement.figures.extend(name.map(|it| (VIOLATED_FIGURE.to_owned(), it)));
+                judgement.violated.extend(impossible_function(evidence));
             }
             (None, _) => {
                 let names = quoted(&self.unchecked_functions(&sample).join(", "), CHARS_MAX);

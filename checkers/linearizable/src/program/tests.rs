@@ -139,7 +139,7 @@ fn a_violation_is_named_by_its_function_and_shows_states() {
     let ops = Vec::from_iter((1..300).map(|it| ("write", it, 2 * it, Some(1))));
     let judgement =
         check(register, None, &history(&[ops, vec![("read", 7, 900, Some(1))]].concat()));
-    assert_eq!((Vec::from_iter(judgement.violated()), warning(&judgement)), (vec!["read"], None));
+    assert_eq!((&judgement.violated[..], warning(&judgement)), (&["read".to_owned()][..], None));
     assert!(format!("{judgement:?}").contains("impossible in the state 299"), "{judgement:?}");
 }
 

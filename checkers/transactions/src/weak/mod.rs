@@ -190,7 +190,7 @@ pub(super) fn check_rule(claim: &str, table: &Table, rule: Rule, budget: &Budget
         let how = "some commit order explains every read";
         figures.push(("proved".to_owned(), how.to_owned()));
     }
-    Judgement { checker: super::CHECKER.to_owned(), claim: claim.to_owned(), verdict, figures }
+    Judgement::new(super::CHECKER, claim, verdict, figures)
 }
 
 fn decide(

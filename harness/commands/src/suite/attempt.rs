@@ -61,7 +61,7 @@ pub(super) fn attempt(options: &CaseDraft, store: &Path, cancelled: &dyn Fn() ->
         let interrupted = ending == Ending::Interrupted;
         return Attempt { interrupted, warnings, ..without_verdict(&last_lines) };
     };
-    warnings.reasons = checkers_core::verdict::reported(checkers_core::verdict::unknown_reasons(
+    warnings.reasons = checkers_core::verdict::reported(&checkers_core::verdict::unknown_reasons(
         &run.judgements().unwrap_or_default(),
     ));
     let has_report = run.file("report.html").is_file();

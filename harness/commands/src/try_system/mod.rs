@@ -131,7 +131,7 @@ fn talk(tried: &Tried, site: &Site) -> Result<Ending, Failure> {
         talk::is_interrupted()
     };
     let (Cluster { mut environment, addresses, network, .. }, steps) =
-        cluster::start_with(case, run, &**deployment, tag, &|_| false, &explain)?;
+        cluster::start(case, run, &**deployment, tag, &|_| false, &explain)?;
     if talk::is_interrupted() {
         return Ok(Ending::Interrupted);
     }

@@ -140,7 +140,8 @@ impl<'a> Talk<'a> {
         let log = run.file("clients.log");
         let seat = ClientSeat { interface, addresses, options, log: &log, tap: Some(&tap) };
         let clients = request.target.system.clients(&seat, 1).map_err(Failure::SetUp)?;
-        let clients = cluster::on_fresh_keys(clients, interface, deployment);
+        let clients =
+            cluster::on_fresh_keys(clients, interface, deployment.may_hold_earlier_data());
         let client = clients.into_iter().next().ok_or(Failure::Internal("no client".into()))?;
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
         let runtime = runtime.map_err(|error| Failure::SetUp(error.to_string()))?;

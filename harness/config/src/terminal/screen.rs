@@ -11,8 +11,8 @@ use checkers_core::reason::Reason;
 use checkers_core::service::test_command;
 use checkers_core::stats::{Counts, Stats};
 use checkers_core::verdict::{
-    AnomalyEvidence, ENOUGH_TESTED, Evidence, EvidenceOp, FoundAnomaly, Judgement, OrderEvidence,
-    Verdict,
+    AnomalyEvidence, ENOUGH_TESTED, Evidence, EvidenceOp, Exemption, FoundAnomaly, Judgement,
+    OrderEvidence, STRONGEST_HELD, Verdict,
 };
 use checkers_transactions::explain::{definition, op_name, plain};
 use reports::{RunFacts, Warnings};
@@ -24,14 +24,8 @@ use tabled::settings::{Alignment, Modify, Style, object::Columns};
 const COUNTEREXAMPLE_LINES_MAX: usize = 12;
 
 /// How a checker worked, which only the report and `--json` show.
-const ENGINE_FIGURES: [&str; 5] = [
-    "indeterminate operations that matter",
-    "decided by",
-    "configurations explored",
-    checkers_core::verdict::VIOLATED_FIGURE,
-    // It has a line of its own.
-    checkers_core::verdict::HELD_FIGURE,
-];
+const ENGINE_FIGURES: [&str; 3] =
+    ["indeterminate operations that matter", "decided by", "configurations explored"];
 
 /// Transactions of an anomaly in a counterexample.
 const ANOMALY_TXNS_MAX: usize = 6;
@@ -215,9 +209,13 @@ fn closing_with(
             continue;
         }
         let why = match &judgement.verdict {
-            Verdict::Valid => {
-                judgement.why_skipped().map_or_else(|| figures(judgement), harmless_sentence)
-            }
+            Verdict::Valid => match &judgement.exemption {
+                Some(Exemption::Skipped { why }) => harmless_sentence(why),
+                Some(Exemption::NotEnforced { finding }) => {
+                    format!("(not enforced): {}", harmless_sentence(finding))
+                }
+                None => figures(judgement),
+            },
             Verdict::Unknown { why, .. } => harmless_up_to(why, REASONS_CHARS_MAX),
             Verdict::Invalid { evidence } => harmless_sentence(evidence.sentence()),
         };
@@ -230,9 +228,8 @@ fn closing_with(
         let _ = writeln!(text, "{}", counterexample(evidence));
     }
     let _ = writeln!(text, "{}", headline(verdict, judgements));
-    let mut figures = judgements.iter().flat_map(|it| &it.figures);
-    if let Some((name, held)) = figures.find(|it| it.0 == checkers_core::verdict::HELD_FIGURE) {
-        let _ = writeln!(text, "  {name}: {held}");
+    if let Some(held) = judgements.iter().find_map(|it| it.strongest_held.as_ref()) {
+        let _ = writeln!(text, "  {STRONGEST_HELD}: {held}");
     }
     text.push('\n');
     if let Verdict::Unknown { .. } = verdict {

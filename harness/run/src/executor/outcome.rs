@@ -91,7 +91,7 @@ mod tests {
 
     fn judgement(checker: &str, verdict: Verdict) -> Judgement {
         let (checker, claim) = (checker.to_owned(), "it keeps its promise".to_owned());
-        Judgement { checker, claim, verdict, figures: Vec::new() }
+        Judgement::new(checker, claim, verdict, Vec::new())
     }
 
     #[test]

@@ -21,7 +21,7 @@ use std::time::{Duration, Instant};
 use targets_core::connections::Call;
 use targets_core::environment::Environment;
 use targets_core::inspection::Evaluation;
-use tokio::sync::mpsc::UnboundedSender;
+
 use tokio::sync::oneshot;
 
 /// The plan and the nodes are looked at this often, unless the engine is idle.
@@ -82,16 +82,9 @@ pub struct NemesisThread {
 
 impl NemesisThread {
     /// Starts the thread. Nothing goes wrong before [`NemesisThread::start`].
-    pub fn spawn<E: Environment + 'static>(
-        engine: Engine<E>,
-        reports: UnboundedSender<NemesisReport>,
-    ) -> std::io::Result<Self> {
-        Self::spawn_with_logs(engine, move |report| drop(reports.send(report)), None, None)
-    }
-
-    /// As [`Self::spawn`]; a death is reported with the end of the node's log in this directory,
-    /// and a breach of the engine's limits aborts the run.
-    pub(crate) fn spawn_with_logs<E: Environment + 'static>(
+    /// A death is reported with the end of the node's log in `logs`, and a breach of the engine's
+    /// limits aborts the run.
+    pub(crate) fn spawn<E: Environment + 'static>(
         engine: Engine<E>,
         report: impl Fn(NemesisReport) + Send + 'static,
         logs: Option<PathBuf>,

@@ -452,7 +452,7 @@ impl PhaseDriver for Stage<'_> {
 
     fn replace_clients(&mut self, first: u32) {
         if let Some(servers) = self.engine.environment_mut().servers() {
-            servers.replace_clients_from(first);
+            servers.replace_clients(first);
         }
     }
 

@@ -20,9 +20,9 @@ const BYTES_PER_ENTRY: u64 = 4096;
 
 /// The data of a run that waits for its verdict. It is removed with this, unless it is kept.
 pub(super) struct PendingData<'a> {
-    pub(super) case: &'a TestCase,
-    pub(super) run: &'a RunDir,
-    pub(super) is_kept: bool,
+    case: &'a TestCase,
+    run: &'a RunDir,
+    is_kept: bool,
 }
 
 fn may_be_evidence(case: &TestCase) -> bool {
@@ -42,9 +42,13 @@ pub(super) fn export(case: &TestCase, run: &RunDir, environment: &mut dyn Enviro
     }
 }
 
-impl PendingData<'_> {
+impl<'a> PendingData<'a> {
+    pub(super) fn start(case: &'a TestCase, run: &'a RunDir) -> Self {
+        Self { case, run, is_kept: false }
+    }
+
     /// Keeps the data of a violation if it may, and gives a note that says what it has done.
-    pub(super) fn conclude(mut self, verdict: &Verdict) -> Option<String> {
+    pub(super) fn finish(mut self, verdict: &Verdict) -> Option<String> {
         let is_wanted = matches!(verdict, Verdict::Invalid { .. }) && may_be_evidence(self.case);
         (is_wanted && !self.case.spec.keep_data).then_some(())?;
         let (mut kept, mut left) = (Vec::new(), BYTES_MAX);

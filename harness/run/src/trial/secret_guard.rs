@@ -29,7 +29,7 @@ pub(super) struct SecretGuard<'a> {
     run: &'a RunDir,
     /// Whether the user has asked for the files of nodes as they are.
     keeps_all_files: bool,
-    is_concluded: bool,
+    is_finished: bool,
 }
 
 /// The paths are relative to the run's directory.
@@ -50,13 +50,13 @@ enum Origin {
 
 impl<'a> SecretGuard<'a> {
     /// `is_inspected` says that the purpose of the run is to show the files of its nodes.
-    pub(super) fn new(case: &TestCase, run: &'a RunDir, is_inspected: bool) -> Self {
-        Self { run, keeps_all_files: case.spec.keep_data || is_inspected, is_concluded: false }
+    pub(super) fn start(case: &TestCase, run: &'a RunDir, is_inspected: bool) -> Self {
+        Self { run, keeps_all_files: case.spec.keep_data || is_inspected, is_finished: false }
     }
 
     /// Sweeps the directory, and says what is missing from it now.
-    pub(super) fn conclude(mut self) -> Warnings {
-        self.is_concluded = true;
+    pub(super) fn finish(mut self) -> Warnings {
+        self.is_finished = true;
         let Sweep { with_secret, unsearchable, failures } = self.sweep();
         let mut warnings = Warnings::default();
         let withheld = [
@@ -112,7 +112,7 @@ impl<'a> SecretGuard<'a> {
 
 impl Drop for SecretGuard<'_> {
     fn drop(&mut self) {
-        if !self.is_concluded {
+        if !self.is_finished {
             self.sweep();
             self.archive_unportable_names();
         }
@@ -207,7 +207,7 @@ mod tests {
             fs::create_dir_all(path.parent().unwrap()).unwrap();
             fs::write(path, LINE).unwrap();
         }
-        drop(SecretGuard { run: &run, keeps_all_files, is_concluded: false });
+        drop(SecretGuard { run: &run, keeps_all_files, is_finished: false });
         paths.map(|it| fs::read_to_string(run.file(it)).ok())
     }
 

@@ -1,7 +1,9 @@
 //! A trial in the simulated world.
 
+use super::conclusion::{Stored, store};
+use super::record::{add_warnings, note_what_was_recorded};
 use super::secret_guard::SecretGuard;
-use super::{Stored, Trial, create_history, note_what_was_recorded, programs, store};
+use super::{Trial, create_history, programs};
 use crate::masking::{self, HistoryMask};
 use crate::panics;
 use crate::runner::interrupt::Interrupts;
@@ -35,7 +37,7 @@ pub struct Halt {
 }
 
 /// Plays a case and records it into the file.
-pub(super) fn take_place(
+pub(super) fn execute(
     case: &TestCase,
     run: &RunDir,
     halt: Option<Halt>,
@@ -122,9 +124,9 @@ pub fn try_out_with(
     if simulated.recorded.interrupted {
         return Ok(None);
     }
-    let mut sentence = judge::judge_in_memory(case, &simulated.recorded.history);
-    masking::conceal(case, &mut simulated.recorded.history, &mut sentence);
-    Ok(Some((simulated, sentence)))
+    let judged = judge::judge_in_memory(case, &simulated.recorded.history);
+    let (judged, _) = masking::conceal(case, &mut simulated.recorded.history, judged);
+    Ok(Some((simulated, judged)))
 }
 
 /// A run that was played, judged and stored.
@@ -188,15 +190,15 @@ pub fn keep_until(
     run.write_record_with_case(&record, Some(&case.stored_spec()))?;
     let nodes = case.spec.nodes;
     let mut progress = Progress::new(terminal::Progress::None);
-    let secrets = SecretGuard::new(case, &run, halt.is_some());
-    let (mut simulated, programs) = take_place(case, &run, halt, None, &stop, &mut progress)?;
+    let secrets = SecretGuard::start(case, &run, halt.is_some());
+    let (mut simulated, programs) = execute(case, &run, halt, None, &stop, &mut progress)?;
     let has_halted = programs.as_ref().is_some_and(|it| it.has_halted);
     note_what_was_recorded(&mut record, &simulated.recorded);
     let spend = Spend::time(case.spec.check_budget);
-    let (mut sentence, _) =
+    let (judged, _) =
         judge::judge_recorded(Some(case), &record, &simulated.recorded.history, spend, &impatient)?;
-    record.has_masked_values =
-        masking::conceal(case, &mut simulated.recorded.history, &mut sentence).is_some();
+    let (sentence, true_history) = masking::conceal(case, &mut simulated.recorded.history, judged);
+    record.has_masked_values = true_history.is_some();
     let markers = programs.and_then(|it| it.markers);
     let mut notes = super::markers::analyze(
         case,
@@ -205,8 +207,8 @@ pub fn keep_until(
         &sentence,
         markers.as_ref(),
     );
-    notes.append(secrets.conclude());
-    super::add_warnings(&mut record.facts, &notes);
+    notes.append(secrets.finish());
+    add_warnings(&mut record.facts, &notes);
     if traced {
         let trace_ns = Some(window(&sentence, &simulated.recorded.history));
         let until_ns = halt.map(|it| it.at.as_nanos() as u64);

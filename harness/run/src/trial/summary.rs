@@ -1,12 +1,12 @@
 //! The few lines with which a valid run ends, unless `--verbose` is given.
 
 use super::tested::count_classes;
-use crate::verdict::checks::{NOT_ENFORCED, SYNCING};
+use crate::verdict::checks::SYNCING;
 use crate::verdict::judge::HistoryVerdict;
 use checkers_core::history::History;
 use checkers_core::reason::Reason;
 use checkers_core::stats::{Counts, Stats};
-use checkers_core::verdict::Judgement;
+use checkers_core::verdict::{Exemption, Judgement};
 use harness_config::terminal::screen::{self, harmless, harmless_sentence};
 use nemesis::registry::{class_of, display_name};
 use reports::Warnings;
@@ -75,7 +75,7 @@ fn check_rows(judgements: &[Judgement]) -> Vec<(&'static str, String)> {
     // That check judges the run, and not the system.
     for judgement in judgements.iter().filter(|it| it.checker != "vacuity") {
         let check = judgement.checker.as_str();
-        if let Some((_, finding)) = judgement.figures.iter().find(|it| it.0 == NOT_ENFORCED) {
+        if let Some(Exemption::NotEnforced { finding }) = &judgement.exemption {
             let finding = harmless_sentence(finding);
             others.push(("ignored", format!("{check}, which is turned off: {finding}")));
         } else if let Some(why) = judgement.why_skipped() {

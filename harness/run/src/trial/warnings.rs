@@ -4,7 +4,8 @@
 //! listed as not tested. A note only says what the run did. All are stored in `warnings.json`, from
 //! which a suite takes them.
 
-use super::{assertions, by_reason, planned_names};
+use super::assertions;
+use super::planning::{by_reason, planned_names};
 use crate::runner::Recorded;
 use crate::verdict::checks::SYNCING;
 use crate::verdict::fault_coverage::FaultCoverage;

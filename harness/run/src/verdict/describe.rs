@@ -120,7 +120,7 @@ pub fn judged(run: &RunDir, record: &RunRecord, judged: &HistoryVerdict) -> Valu
     let mut document = self::run(run, record);
     document["verdict"] = json!(judged.verdict.word());
     let reasons = checkers_core::verdict::unknown_reasons(&judged.judgements);
-    document["reasons"] = json!(checkers_core::verdict::reported(reasons));
+    document["reasons"] = json!(checkers_core::verdict::reported(&reasons));
     document["judgements"] = json!(judged.judgements);
     document
 }

@@ -37,16 +37,6 @@ pub struct HistoryVerdict {
     pub stats: Stats,
 }
 
-impl HistoryVerdict {
-    /// Adds the result of a doubt that was recorded after the other checks.
-    pub(crate) fn with_late_doubt(mut self, history: &History) -> Self {
-        let is_new = |new: &Judgement| self.judgements.iter().all(|it| it.checker != new.checker);
-        let late = super::checks::judge_doubts(history).filter(is_new);
-        self.judgements.extend(late);
-        merged(self.judgements, self.stats)
-    }
-}
-
 /// Judges a history. Each checker may spend so much; `cancelled` ends the checking early, as an
 /// `unknown`.
 pub fn judge(
@@ -83,6 +73,19 @@ fn claims_of<'a>(case: &TestCase, settings: &'a Settings) -> RunClaims<'a> {
 pub fn merged(judgements: Vec<Judgement>, stats: Stats) -> HistoryVerdict {
     let verdict = decisive(&judgements).expect("there is at least one judgement").verdict.clone();
     HistoryVerdict { verdict, judgements, stats }
+}
+
+/// The verdict on a history from a file. `doubt` is what the file itself allows at best, and counts
+/// if the model has no objection.
+pub fn merged_with_doubt(
+    mut of_model: Vec<Judgement>,
+    doubt: Verdict,
+    stats: Stats,
+) -> HistoryVerdict {
+    if of_model.iter().all(|it| it.verdict == Verdict::Valid) {
+        of_model[0].verdict = doubt;
+    }
+    merged(of_model, stats)
 }
 
 /// What is asked of a history of which nothing else is known.
@@ -159,6 +162,7 @@ pub fn judge_object(
     name: &str,
     history: &History,
     question: &ObjectQuestion,
+    doubt: Verdict,
     spend: Spend,
 ) -> HistoryVerdict {
     let ObjectQuestion { object, promise, semantics } = question;
@@ -169,10 +173,10 @@ pub fn judge_object(
         }
         Promise::Weaker(weaker) => consistency::check(&claim, history, *weaker, semantics, budget),
     };
-    let (mut judgement, stats) =
+    let (found, stats) =
         rayon::join(|| judge_within(spend, &|| false, check), || stats::stats(history));
-    judgement.verdict = judgement.verdict.merge(vacuity_of_history(history));
-    merged(vec![judgement], stats)
+    let verdict = vacuity_of_history(history).merge(found.verdict);
+    merged_with_doubt(vec![Judgement { verdict, ..found }], doubt, stats)
 }
 
 /// Judges a history by an invariant of its workload.
@@ -181,10 +185,11 @@ pub fn judge_invariant(
     history: &History,
     invariant: Invariant,
     options: &invariants::Options,
+    doubt: Verdict,
 ) -> HistoryVerdict {
     let claim = format!("{name} claims to keep the invariant {}", invariant.name());
     let judgement = invariants::check(&claim, history, invariant, options);
-    merged(vec![judgement], stats::stats(history))
+    merged_with_doubt(vec![judgement], doubt, stats::stats(history))
 }
 
 /// Judges a history by itself, as a run of this workload judges its consistency model.
@@ -192,6 +197,7 @@ pub fn judge_workload(
     name: &str,
     history: &History,
     (workload, claim): (&'static Workload, &str),
+    doubt: Verdict,
     spend: Spend,
 ) -> HistoryVerdict {
     let settings = &Settings::default();
@@ -205,10 +211,10 @@ pub fn judge_workload(
         settings,
     };
     let sentence = format!("{name} claims {} {}", with_article(claim), workload.name);
-    let mut judgements =
-        judge_model(history, &claims, &sentence, &|check| judge_within(spend, &|| false, check));
-    judgements[0].verdict = judgements[0].verdict.clone().merge(vacuity_of_history(history));
-    merged(judgements, stats::stats(history))
+    let judgements = judge_model(history, &claims, &sentence, None, &|check| {
+        judge_within(spend, &|| false, check)
+    });
+    merged_with_doubt(judgements, vacuity_of_history(history).merge(doubt), stats::stats(history))
 }
 
 /// Judges transactions by what they promise of their isolation.
@@ -217,14 +223,12 @@ pub fn judge_transactions(
     table: &Table,
     question: &TxnQuestion,
     spend: Spend,
-) -> HistoryVerdict {
+) -> Judgement {
     let TxnQuestion { kind, promise, options } = question;
     let claim = format!("{name} claims {promise} transactions");
-    let judgement = judge_within(spend, &|| false, |budget| {
+    judge_within(spend, &|| false, |budget| {
         checkers_transactions::check_table(&claim, table, *kind, options, budget)
-    });
-    let stats = Stats { functions: vec![table.counts()], phases: Vec::new() };
-    merged(vec![judgement], stats)
+    })
 }
 
 /// An order of a history's operations that explains every result, verified; or why there is none to
@@ -307,7 +311,7 @@ pub fn judge_in_memory(case: &TestCase, history: &History) -> HistoryVerdict {
 }
 
 /// Unknown if a history without phases tests nothing.
-fn vacuity_of_history(history: &History) -> Verdict {
+pub fn vacuity_of_history(history: &History) -> Verdict {
     Verdict::unless(vacuity::untested(history).map(|why| (Reason::TooFewOperations, why)))
 }
 

@@ -37,9 +37,7 @@ impl Scope {
             let check = &judgement.checker;
             if check != "vacuity" && !self.decided.contains(check) {
                 self.checks.insert(check.clone());
-                if matches!(judgement.word(), "valid" | "invalid")
-                    && !judgement.figures.iter().any(|it| it.0 == "(not enforced)")
-                {
+                if judgement.exemption.is_none() && judgement.verdict.reasons().is_empty() {
                     self.decided.insert(check.clone());
                 }
             }

@@ -239,7 +239,7 @@ fn only_lacks_operations(judgements: &[Judgement]) -> bool {
         && judgements.iter().all(|it| {
             it.verdict == Verdict::Valid
                 || matches!(
-                    it.reasons()[..],
+                    it.verdict.reasons(),
                     [Reason::TooFewOperations]
                         | [Reason::Undecided]
                         | [Reason::TooFewOperations, Reason::Undecided]

@@ -296,11 +296,7 @@ impl SimulatedServers for ServerWorld {
         self.output.child_exits.take_permanent_errors()
     }
 
-    fn replace_clients(&mut self) {
-        self.replace_clients_from(0);
-    }
-
-    fn replace_clients_from(&mut self, first: u32) {
+    fn replace_clients(&mut self, first: u32) {
         self.order(&messages::Order::ReplaceClients { first });
     }
 

@@ -59,9 +59,9 @@ pub(super) fn judge(claim: &str, history: &History, _: &Budget<'_>) -> Judgement
         ("times run".to_owned(), total.to_string()),
         ("times something was found".to_owned(), wrong.len().to_string()),
     ];
+    let violated = Vec::from_iter(finders.keys().map(|command| (*command).to_owned()));
     for (command, times) in finders {
         figures.push((format!("times by {command}"), times.to_string()));
-        figures.push((checkers_core::verdict::VIOLATED_FIGURE.to_owned(), command.to_owned()));
     }
     if !never.is_empty() {
         figures.push(("never ended by themselves".to_owned(), never.join(", ")));
@@ -74,7 +74,7 @@ pub(super) fn judge(claim: &str, history: &History, _: &Budget<'_>) -> Judgement
             Verdict::Invalid { evidence: Box::new(Evidence::Order(evidence)) }
         }
     };
-    Judgement { checker: "commands".to_owned(), claim: claim.to_owned(), verdict, figures }
+    Judgement { violated, ..Judgement::new("commands", claim, verdict, figures) }
 }
 
 /// `exit code 1: 2 rows are missing`.

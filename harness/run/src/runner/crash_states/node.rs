@@ -8,7 +8,7 @@ use std::time::Duration;
 use targets_core::client::{AnyClient, Client};
 use targets_core::environment::{Environment, EnvironmentError, NodeEvent, NodeNews};
 use targets_core::links::NodeId;
-use targets_core::sim::{Advanced, SimulatedServers, Simulation};
+use targets_core::sim::{Advanced, Simulation};
 
 /// As for the first start of a run.
 const READY_WITHIN_NS: u64 = 60_000_000_000;
@@ -140,7 +140,7 @@ impl NodeDriver for SimulatedNodes<'_> {
     }
 
     fn replace_client(&mut self) {
-        self.world.servers().into_iter().for_each(SimulatedServers::replace_clients);
+        self.world.servers().into_iter().for_each(|servers| servers.replace_clients(0));
     }
 
     fn last_log_lines(&mut self, node: NodeId) -> Vec<String> {

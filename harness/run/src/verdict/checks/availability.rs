@@ -1,22 +1,22 @@
 //! The checks of whether a system serves when it has to.
 
-use super::{CheckResult, Run};
+use super::{Basis, Finding, Run};
 use crate::verdict::recovery::{self, stopped_by_damage};
 use checkers::progress;
 use checkers::recovery::CHECKER as RECOVERY;
 use checkers_core::timeline::{Timeline, length};
-use checkers_core::verdict::decisive;
+use checkers_core::verdict::{Verdict, decisive};
 use nemesis::registry::display_name;
 
 /// What a run without a rate is expected to attempt.
 const UNLIMITED_RATE_PER_S: u32 = 1000;
 
-pub(super) fn liveness(run: &Run<'_>) -> Option<CheckResult> {
+pub(super) fn liveness(run: &Run<'_>) -> Option<Finding> {
     let bound_ms = run.claims.answers_within_ms?;
-    Some(run.of_outages(checkers::liveness::check(run.claims.target, run.history, bound_ms)))
+    Some((checkers::liveness::check(run.claims.target, run.history, bound_ms), Basis::Outage))
 }
 
-pub(super) fn progress(run: &Run<'_>) -> Option<CheckResult> {
+pub(super) fn progress(run: &Run<'_>) -> Option<Finding> {
     // Test commands run for as long as they like.
     let case = run
         .case
@@ -39,26 +39,30 @@ pub(super) fn progress(run: &Run<'_>) -> Option<CheckResult> {
         progress::check
     };
     let result = check(run.claims.target, run.history, case.workload.looks, planned, recovery_ms);
-    Some(run.of_outages(result))
+    Some((result, Basis::Outage))
 }
 
-pub(super) fn recovery(run: &Run<'_>) -> Option<CheckResult> {
+pub(super) fn recovery(run: &Run<'_>) -> Option<Finding> {
     if run.case?.is_exec() {
         return run.of_exploration(RECOVERY);
     }
     let case = run.case.filter(|_| run.settings.enforces(RECOVERY))?;
     let Some(expected) = recovery::expectation_after_faults(case, run.history) else {
         let name = display_name(&recovery::destructive_fault(case, run.history)?.name);
-        return Some(CheckResult::skipped(format!("the system may need an operator after {name}")));
+        let why = format!("the system may need an operator after {name}");
+        return Some((
+            super::result_of(RECOVERY, Verdict::Valid).skipped_if(true, &why),
+            Basis::Records,
+        ));
     };
     // The final reads of a simulated protocol do not wait for this deadline.
     let state = run.final_state.as_ref().filter(|_| !case.runs_in_memory());
     let mut results = vec![expected.check(run.claims.target, run.history, state)];
     results
         .extend(recovery::judge_roll_call(case, run.history).filter(|it| it.checker == RECOVERY));
-    decisive(&results).map(|result| run.of_outages(result.clone()))
+    decisive(&results).map(|result| (result.clone(), Basis::Outage))
 }
 
-pub(super) fn majority(run: &Run<'_>) -> Option<CheckResult> {
-    recovery::judge_majority(run.case?, run.history).map(|it| run.of_outages(it))
+pub(super) fn majority(run: &Run<'_>) -> Option<Finding> {
+    recovery::judge_majority(run.case?, run.history).map(|it| (it, Basis::Outage))
 }

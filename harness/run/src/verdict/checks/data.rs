@@ -1,8 +1,9 @@
 //! The checks of what a system answers and stores.
 
-use super::{CheckResult, Run, WithBudget};
+use super::{Basis, Finding, Run, WithBudget, doubt};
 use crate::verdict::claims::{RunClaims, with_article};
 use crate::verdict::records::ModelResult;
+use checkers::final_state::{FinalState, may_be_lag};
 use checkers::invariants::DeliveryClaim;
 use checkers::ranges;
 use checkers_core::history::History;
@@ -10,50 +11,34 @@ use checkers_core::history::fault_action::FaultKind;
 use checkers_core::ranges::ATOMIC_SCANS;
 use checkers_core::reason::Reason;
 use checkers_core::service::{Record, verify};
-use checkers_core::verdict::{HELD_FIGURE, Judgement, Verdict};
+use checkers_core::verdict::{Judgement, Verdict};
 use workloads::eventual::{EVENTUAL, questions_left};
 
 /// The figure of `durability` in a run whose writes never had to be on a disk.
 pub(crate) const SYNCING: &str = "syncing";
 
-/// The results of the workload's own checkers, with their names.
-pub(super) fn judge_workload(
-    run: &Run<'_>,
-    with_budget: WithBudget<'_>,
-) -> Vec<(String, CheckResult)> {
-    let (claim, properties) = (describe_claim(run), run.claims.workload.properties());
+/// The results of the workload's own checkers.
+pub(super) fn judge_workload(run: &Run<'_>, with_budget: WithBudget<'_>) -> Vec<Finding> {
+    let properties = run.claims.workload.properties();
     let own =
         workloads::added::find(run.claims.workload.name).into_iter().flat_map(|it| &it.checkers);
-    let own = own.map(|check| with_budget(&|budget| check(run.history, budget)));
-    let own = own.map(|result| (result.checker.clone(), result.into()));
+    let own = own.map(|check| (with_budget(&|budget| check(run.history, budget)), Basis::Records));
     let declared = run.case.and_then(|it| it.system.configuration?.description.workload.as_ref());
     if properties.has_user_operations && declared.is_some_and(|it| it.checker.is_missing()) {
         return own.collect();
     }
     let may_lag = [EVENTUAL, "convergence"].contains(&run.claims.claim)
         || DeliveryClaim::from_name(run.claims.claim).is_some();
-    let mut results = judge_model(run.history, run.claims, &claim, with_budget);
-    if run.is_stored {
-        if let Some(state) = run.final_state.as_ref().filter(|_| may_lag && !properties.has_scans) {
-            results.iter_mut().for_each(|result| state.excuse_backlog(result));
-        }
-        let is_violated =
-            |result: &&mut Judgement| matches!(result.verdict, Verdict::Invalid { .. });
-        if let Some(violated) = results.iter_mut().find(is_violated) {
-            let held =
-                super::weaker_claims::strongest_that_held(run, with_budget, |claims, budget| {
-                    judge_model(run.history, claims, "", budget)
-                });
-            violated.figures.extend(held.map(|claim| (HELD_FIGURE.to_owned(), claim)));
-        }
+    let state = run.final_state.as_ref().filter(|_| run.is_stored && may_lag);
+    let backlog = state.and_then(FinalState::describe_backlog);
+    let claim = describe_claim(run);
+    let mut results = judge_model(run.history, run.claims, &claim, backlog.as_deref(), with_budget);
+    let first_violation =
+        results.iter_mut().find(|it| matches!(it.verdict, Verdict::Invalid { .. }));
+    if let Some(violation) = first_violation.filter(|_| run.is_stored) {
+        violation.strongest_held = super::weaker_claims::strongest_that_held(run, with_budget);
     }
-    let conclude = |result: Judgement| {
-        // The requests of a test command are not recorded.
-        let (name, has_requests) =
-            (result.checker.clone(), !run.claims.workload.functions.is_empty());
-        (name, if has_requests { run.of_answers(result) } else { result.into() })
-    };
-    own.chain(results.into_iter().map(conclude)).collect()
+    own.chain(results.into_iter().map(|result| (result, run.basis_of_workload()))).collect()
 }
 
 fn describe_claim(run: &Run<'_>) -> String {
@@ -67,11 +52,13 @@ fn describe_claim(run: &Run<'_>) -> String {
     }
 }
 
-/// Needs nothing but the history. `sentence` is the claim in words.
+/// Needs nothing but the history. `sentence` is the claim in words, and `backlog` says that writes
+/// were still arriving during the final reads.
 pub(crate) fn judge_model(
     history: &History,
     claims: &RunClaims<'_>,
     sentence: &str,
+    backlog: Option<&str>,
     give_budget: WithBudget<'_>,
 ) -> Vec<Judgement> {
     if claims.workload.properties().has_scans {
@@ -84,38 +71,41 @@ pub(crate) fn judge_model(
         questions = questions_left(questions);
     }
     let judge = |question: &workloads::question::Question| {
-        let mut judgement =
-            give_budget(&|budget| question.judge(sentence, claims.claim, history, budget));
-        if [EVENTUAL, "convergence"].contains(&claims.claim) || !question.holds_of_the_whole() {
-            checkers::final_state::excuse_interruption(&mut judgement, history);
+        let found = give_budget(&|budget| question.judge(sentence, claims.claim, history, budget));
+        if !may_be_lag(&found) {
+            return found;
         }
-        judgement
+        // Without final reads, the last ones may have been stale, and no fault was healed before.
+        let needs_final_reads =
+            [EVENTUAL, "convergence"].contains(&claims.claim) || !question.holds_of_the_whole();
+        let verdict = match (checkers_core::stats::interrupted(history), backlog) {
+            (Some(why), _) if needs_final_reads => Verdict::unknown(Reason::IncompleteRun, why),
+            (_, Some(why)) => Verdict::unknown(Reason::ReplicationLag, why),
+            _ => return found,
+        };
+        Judgement::new(found.checker, found.claim, verdict, found.figures)
     };
     questions.iter().map(judge).collect()
 }
 
-pub(super) fn model_program(run: &Run<'_>) -> Option<CheckResult> {
+pub(super) fn model_program(run: &Run<'_>) -> Option<Finding> {
     run.case?.modelled_workload()?;
-    let missing =
-        || CheckResult::doubt(Reason::IncompleteRun, "the run ended before its model ran".into());
-    Some(
-        ModelResult::all_in(run.history)
-            .last()
-            .map_or_else(missing, |(_, it)| run.of_answers(it.0)),
-    )
+    let result = ModelResult::all_in(run.history).last().map(|(_, it)| (it.0, Basis::Answers));
+    let why = "the run ended before its model ran";
+    result.or_else(|| Some(doubt("model-program", Reason::IncompleteRun, why.to_owned())))
 }
 
-pub(super) fn views(run: &Run<'_>) -> Option<CheckResult> {
+pub(super) fn views(run: &Run<'_>) -> Option<Finding> {
     let result = || checkers_core::views::check(run.claims.target, run.history);
-    run.case?.compares_views().then(|| run.of_answers(result()))
+    run.case?.compares_views().then(|| (result(), Basis::Answers))
 }
 
-pub(super) fn durability(run: &Run<'_>) -> Option<CheckResult> {
+pub(super) fn durability(run: &Run<'_>) -> Option<Finding> {
     let mut result = run.final_state.as_ref()?.durability(run.claims.target, run.history);
     if run.case.is_some_and(|case| !has_tested_syncing(case, run.history)) {
         result.figures.push((SYNCING.to_owned(), "not tested".to_owned()));
     }
-    Some(run.of_answers(result))
+    Some((result, Basis::Answers))
 }
 
 /// A killed process keeps its unsynced writes in the page cache. A simulated protocol has none.
@@ -126,26 +116,27 @@ fn has_tested_syncing(case: &harness_case::TestCase, history: &History) -> bool 
         || actions.any(|action| action.kind == FaultKind::Power)
 }
 
-pub(super) fn convergence(run: &Run<'_>) -> Option<CheckResult> {
+pub(super) fn convergence(run: &Run<'_>) -> Option<Finding> {
     let Some(state) = &run.final_state else {
         let missing = crate::verdict::recovery::judge_roll_call(run.case?, run.history);
-        return missing.filter(|it| it.checker == "convergence").map(|it| run.of_outages(it));
+        return missing.filter(|it| it.checker == "convergence").map(|it| (it, Basis::Outage));
     };
-    Some(run.of_answers(state.convergence(run.claims.target, run.history)))
+    Some((state.convergence(run.claims.target, run.history), Basis::Answers))
 }
 
-pub(super) fn verify(run: &Run<'_>) -> Option<CheckResult> {
+pub(super) fn verify(run: &Run<'_>) -> Option<Finding> {
     let commands = &run.case?.system.configuration?.description.cluster.verify;
     let has_lists = crate::verdict::recovery::compares_member_lists(run.case?, run.history);
-    verify::check(run.claims.target, run.history, !commands.is_empty() || has_lists).map(Into::into)
+    verify::check(run.claims.target, run.history, !commands.is_empty() || has_lists)
+        .map(|it| (it, Basis::Records))
 }
 
-pub(super) fn effects(run: &Run<'_>) -> Option<CheckResult> {
+pub(super) fn effects(run: &Run<'_>) -> Option<Finding> {
     // In other runs, the workload checks the effects.
     run.of_exploration(checkers_core::service::effects::CHECKER)
 }
 
-pub(super) fn integrity(run: &Run<'_>) -> Option<CheckResult> {
+pub(super) fn integrity(run: &Run<'_>) -> Option<Finding> {
     (!run.case?.workload.properties().runs_test_commands)
-        .then(|| run.of_answers(checkers_core::integrity::check(run.history)))
+        .then(|| (checkers_core::integrity::check(run.history), Basis::Answers))
 }

@@ -1,6 +1,6 @@
 //! The checks of the run itself: whether a pass would mean anything.
 
-use super::{CheckResult, Run};
+use super::{Basis, Finding, Run, doubt};
 use crate::verdict::claims::{RunClaims, served_functions};
 use crate::verdict::fault_coverage::FaultCoverage;
 use crate::verdict::records::Doubt;
@@ -11,22 +11,18 @@ use checkers_core::vacuity::{self, Expected};
 use checkers_core::verdict::Judgement;
 use workloads::user_operations::UserOperations;
 
-pub(super) fn vacuity(run: &Run<'_>) -> Option<CheckResult> {
+const EVIDENCE: &str = "evidence";
+
+pub(super) fn vacuity(run: &Run<'_>) -> Option<Finding> {
     // Random arguments make many calls fail, so the views decide whether enough was tested. A list
     // of calls has no main phase.
     if run.case.is_some_and(|it| it.compares_views() || it.has_listed_calls()) {
         let FaultCoverage { requested, observed, reasons, .. } =
             run.faults.clone().unwrap_or_default();
-        return Some(
-            vacuity::check_only_faults(run.history, (requested, observed), reasons).into(),
-        );
+        let result = vacuity::check_only_faults(run.history, (requested, observed), reasons);
+        return Some((result, Basis::Records));
     }
-    let result = judge_vacuity(run.history, run.claims, run.faults.clone());
-    Some(if run.claims.workload.functions.is_empty() {
-        result.into()
-    } else {
-        run.of_answers(result)
-    })
+    Some((judge_vacuity(run.history, run.claims, run.faults.clone()), run.basis_of_workload()))
 }
 
 /// Without `faults`, nothing says how they were requested, so each one has to take effect.
@@ -56,16 +52,16 @@ pub(crate) fn judge_vacuity(
 }
 
 /// It has a result only if it has a doubt.
-pub(super) fn evidence(run: &Run<'_>) -> Option<CheckResult> {
+pub(super) fn evidence(run: &Run<'_>) -> Option<Finding> {
     let defect = run.defects.values().next().cloned();
     defect
-        .map(|why| CheckResult::doubt(Reason::DamagedHistory, why))
+        .map(|why| doubt(EVIDENCE, Reason::DamagedHistory, why))
         .or_else(|| recorded_doubt(run.history))
-        .or_else(|| Some(CheckResult::doubt(Reason::TestPanicked, panic_of_fault(run.history)?)))
+        .or_else(|| Some(doubt(EVIDENCE, Reason::TestPanicked, panic_of_fault(run.history)?)))
         .or_else(|| {
             let expected = crate::verdict::recovery::expectation(run.case?, run.history);
             checkers::audit::judge_evidence(run.history, expected.as_ref())
-                .map(|result| run.of_outages(result))
+                .map(|result| (result, Basis::Outage))
         })
 }
 
@@ -75,6 +71,6 @@ pub(super) fn panic_of_fault(history: &History) -> Option<String> {
     Some(format!("the fault {}: {}", fault.name, fault.result))
 }
 
-pub(super) fn recorded_doubt(history: &History) -> Option<CheckResult> {
-    Doubt::all_in(history).next().map(|(_, it)| CheckResult::doubt(it.reason, it.why))
+pub(super) fn recorded_doubt(history: &History) -> Option<Finding> {
+    Doubt::all_in(history).next().map(|(_, it)| doubt(EVIDENCE, it.reason, it.why))
 }

@@ -7,31 +7,33 @@ mod data;
 mod evidence;
 mod nodes;
 mod procedures;
-mod result;
+
 mod weaker_claims;
 
 pub(crate) use data::SYNCING;
 pub(super) use data::judge_model;
 pub(super) use evidence::judge_vacuity;
-pub(crate) use result::NOT_ENFORCED;
 
 use super::claims::{CheckerInfo, RunClaims};
 use super::fault_coverage::FaultCoverage;
 use super::run_checks;
 use checkers::final_state::FinalState;
 use checkers_core::budget::Budget;
-use checkers_core::check_table::{CheckRow, OF_RUNS, OF_WORKLOADS};
-use checkers_core::history::{EventType, History};
+use checkers_core::check_table::{self, CheckRow, OF_RUNS, OF_WORKLOADS};
+use checkers_core::history::History;
 use checkers_core::reason::Reason;
 use checkers_core::verdict::{Judgement, Verdict};
-use circumstances::Circumstances;
+use circumstances::{Basis, Circumstances};
 use harness_case::TestCase;
 use harness_config::checks::Checks;
-use result::{CheckResult, Conclusion};
+
 use std::collections::BTreeMap;
 
+/// What a check has found, with the kind of evidence that it rests on.
+type Finding = (Judgement, Basis);
+
 /// It returns nothing if it does not apply to this kind of run.
-type Check = fn(&Run<'_>) -> Option<CheckResult>;
+type Check = fn(&Run<'_>) -> Option<Finding>;
 
 macro_rules! functions {
     ($($function:path => $row:expr,)*) => { &[$($function),*] };
@@ -56,8 +58,18 @@ pub const CHECKERS: &[CheckerInfo] = &{
 };
 
 /// The result of `evidence` for a doubt that only the environment knows of.
-pub(super) fn judge_doubts(history: &History) -> Option<Judgement> {
-    evidence::recorded_doubt(history).map(|result| result.into_judgement("evidence"))
+pub(crate) fn judge_doubts(history: &History) -> Option<Judgement> {
+    evidence::recorded_doubt(history).map(|(result, _)| result)
+}
+
+/// The result of a check that has no claim but the description in its row.
+fn result_of(check: &str, verdict: Verdict) -> Judgement {
+    let claim = check_table::find(check).map_or("", |row| row.about);
+    Judgement::new(check, claim, verdict, Vec::new())
+}
+
+fn doubt(check: &str, reason: Reason, why: String) -> Finding {
+    (result_of(check, Verdict::unknown(reason, why)), Basis::Records)
 }
 
 /// Runs a search within the budget of its run.
@@ -112,46 +124,26 @@ impl<'a> Run<'a> {
         results.extend(data::judge_workload(self, with_budget));
         results.extend(checks.filter_map(apply));
         let circumstances = Circumstances::of(self, &results);
-        let conclude = |(check, result): (String, CheckResult)| {
-            circumstances.weigh(&check, result, with_budget).into_judgement(&check)
-        };
-        results.into_iter().map(conclude).collect()
+        results.into_iter().map(|finding| circumstances.weigh(finding, with_budget)).collect()
     }
 
     /// A check cannot decide if a record that it needs has a defect.
-    fn apply(&self, row: &CheckRow, check: Check) -> Option<(String, CheckResult)> {
-        let result = check(self)?;
-        let defect = row.needs.iter().find_map(|name| self.defects.get(name));
-        let doubt = |why: &String| CheckResult::doubt(Reason::DamagedHistory, why.clone());
-        Some((row.name.to_owned(), defect.map_or(result, doubt)))
+    fn apply(&self, row: &CheckRow, check: Check) -> Option<Finding> {
+        let (result, basis) = check(self)?;
+        Some(match row.needs.iter().find_map(|name| self.defects.get(name)) {
+            Some(why) => doubt(row.name, Reason::DamagedHistory, why.clone()),
+            None => (Judgement { checker: row.name.to_owned(), ..result }, basis),
+        })
     }
 
     /// The result of this check in an attempt of `exec --explore`.
-    fn of_exploration(&self, check: &str) -> Option<CheckResult> {
+    fn of_exploration(&self, check: &str) -> Option<Finding> {
         let results = checkers_core::service::exploration::check(self.claims.target, self.history);
-        results.into_iter().find(|result| result.checker == check).map(Into::into)
+        results.into_iter().find(|result| result.checker == check).map(|it| (it, Basis::Records))
     }
 
-    /// The result of a check that needs answers. If it lacks some, rejected credentials may be why.
-    fn of_answers(&self, result: Judgement) -> CheckResult {
-        let lacking =
-            [Reason::TooFewOperations, Reason::FinalReadsMissing, Reason::NodeUnresponsive];
-        if lacking.into_iter().any(|reason| result.has_reason(reason)) {
-            return checkers::logins::attribute_outage(result, self.history).into();
-        }
-        let has_answers = self.history.events().iter().any(|it| it.kind == EventType::Ok);
-        result.skipped_if(self.case.is_some() && !has_answers, "no operation succeeded").into()
-    }
-
-    /// The result of a check whose evidence is an outage, which rejected credentials can cause.
-    /// So can a fault that has panicked, since nobody knows what it has left in force.
-    fn of_outages(&self, result: Judgement) -> CheckResult {
-        if let Verdict::Invalid { .. } = result.verdict
-            && let Some(why) = evidence::panic_of_fault(self.history)
-        {
-            let doubt = Conclusion::Doubt(Reason::TestPanicked.into(), why);
-            return CheckResult::from(result).overruled_by(doubt);
-        }
-        self.of_answers(checkers::logins::attribute_outage(result, self.history))
+    /// The requests of a test command are not recorded.
+    fn basis_of_workload(&self) -> Basis {
+        if self.claims.workload.functions.is_empty() { Basis::Records } else { Basis::Answers }
     }
 }
