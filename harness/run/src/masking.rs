@@ -11,6 +11,7 @@ use checkers_core::history::{Datum, Event, EventType, History, Process, Symbol, 
 use harness_case::TestCase;
 use std::borrow::Cow;
 use std::collections::{HashMap, HashSet};
+use targets_clients::user_workload::UserOperation;
 use targets_core::interfaces::Interface;
 use targets_core::secrets::{self, Parts};
 
@@ -29,7 +30,7 @@ impl HistoryMask {
     pub fn of(case: &TestCase) -> Self {
         let Some(config) = case.system.configuration else { return Self::default() };
         let workload = config.description.workload.iter();
-        let saves = workload.flat_map(|it| it.operations.values()).any(|it| !it.saves.is_empty());
+        let saves = workload.flat_map(|it| it.operations.values()).any(UserOperation::saves_parts);
         let results = match case.workload.interface {
             _ if case.workload.properties().has_user_operations => Some(Parts::All),
             Interface::Commands | Interface::Ids => Some(Parts::Strings),

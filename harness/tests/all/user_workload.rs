@@ -68,3 +68,76 @@ fn a_socket_file_outside_the_data_directory_is_named() {
         assert_eq!(text.contains("own.sock, which all runs"), is_shared, "{text}");
     }
 }
+
+/// Takes a job, and has its result at the second poll.
+const JOBS: &str = r#"
+import http.server, sys
+polls = {}
+class Jobs(http.server.BaseHTTPRequestHandler):
+    def answer(self, status, body):
+        self.send_response(status)
+        self.end_headers()
+        self.wfile.write(body.encode())
+    def do_POST(self):
+        self.answer(202, '{"job": "%s"}' % self.path.split("/")[2])
+    def do_GET(self):
+        job = self.path.split("/")[-1]
+        polls[job] = polls.get(job, 0) + 1
+        if polls[job] == 1 or not job.isdigit():
+            return self.answer(202, "")
+        is_right = self.headers["Authorization"] == "Bearer made-up-token" and sys.argv[2] == "right"
+        self.answer(200, str(int(job) * (2 if is_right else 3)))
+http.server.HTTPServer((sys.argv[1], 8080), Jobs).serve_forever()
+"#;
+
+const DOUBLES: &str = r#"
+import json, sys
+done = [it for it in map(json.loads, sys.stdin) if it["type"] == "ok"]
+print(json.dumps({"valid": bool(done) and all(it["result"] == 2 * it["value"] for it in done)}))
+"#;
+
+const JOBS_FILE: &str = r#"
+[system]
+name = "jobs"
+nodes = 1
+start = "python3 jobs.py {ip} MODE"
+[client]
+http = "http://{ip}:8080"
+[workload]
+checker = "python3 doubles.py"
+[workload.operations.double]
+value = "unique"
+send = "POST /double/{value}"
+ok = [202]
+saves = { job = "{body:/job}" }
+[workload.operations.double.then]
+send = "GET /jobs/{saved:job}"
+headers = { Authorization = "Bearer made-up-token" }
+again = [202]
+ok = { 200 = "{body}" }
+"#;
+
+#[test]
+fn the_result_of_several_requests_is_checked_and_their_secrets_are_not_stored() {
+    if !require_python_servers() {
+        return;
+    }
+    let jobs = Descriptions::of("seats");
+    jobs.write("jobs.py", JOBS);
+    jobs.write("doubles.py", DOUBLES);
+    for (mode, code) in [("right", 0), ("wrong", 1)] {
+        jobs.write("jobs.toml", &JOBS_FILE.replace("MODE", mode));
+        jobs.expect(code, "jobs.toml", "--faults none --time 2s --rate 20 --settle 100ms");
+    }
+    let record = fs::read_to_string(jobs.0.path().join("store/latest/run.json")).expect("a record");
+    assert!(record.contains("/jobs/{saved:job}") && !record.contains("made-up-token"), "{record}");
+
+    for (from, to, refusal) in [
+        ("ok = [202]", "", "each of several requests needs `ok`"),
+        ("{saved:job}", "{saved:jbo}", "nothing saves {saved:jbo}"),
+    ] {
+        jobs.write("jobs.toml", &JOBS_FILE.replace(from, to));
+        let text = jobs.expect(64, "jobs.toml", "--dry-run");
+        assert!(text.contains(refusal), "{text}");
+    }
+}

@@ -2,7 +2,7 @@
 
 use crate::argument_template::{self, Pools};
 use crate::description::{Command, Meanings, Request};
-use crate::drivers::{ClientConfig, ClientDriver, ConfigError, Operation};
+use crate::drivers::{ClientConfig, ClientDriver, ConfigError, Operation, Source, one_or_several};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use std::collections::BTreeMap;
@@ -83,31 +83,98 @@ pub struct UserOperation {
     /// Whether it gets one of the workload's keys.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub keyed: bool,
-    /// JSON pointers into its result, by the names under which other arguments use those parts.
+    /// What is saved under each name: by a JSON pointer a part of its result, for the arguments of
+    /// other operations, or by a template a part of the first response, for its later requests.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
-    pub saves: BTreeMap<String, String>,
+    saves: BTreeMap<String, Source>,
+    /// The request line, or the whole text for a client that does not speak HTTP.
     #[serde(skip_serializing_if = "Option::is_none")]
-    #[doc(hidden)]
     pub send: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
-    #[doc(hidden)]
-    pub body: Option<String>,
+    body: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
     ok: Option<Meanings>,
     #[serde(skip_serializing_if = "Option::is_none")]
     fail: Option<Meanings>,
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
-    #[doc(hidden)]
-    pub headers: BTreeMap<String, String>,
+    headers: BTreeMap<String, String>,
+    /// How often it is repeated while its outcome is unknown.
     #[serde(skip_serializing_if = "Option::is_none")]
-    #[doc(hidden)]
     pub retry: Option<u8>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    again: Option<Meanings>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    done: Option<Meanings>,
+    #[serde(skip_serializing_if = "Vec::is_empty", deserialize_with = "one_or_several")]
+    then: Vec<Operation>,
 }
 
 impl UserOperation {
-    #[doc(hidden)]
+    /// Its requests, as the HTTP client takes those of any operation.
     pub fn http_operation(&self) -> Option<Operation> {
-        Some(Operation::with_headers(self.request()?, self.headers.clone()))
+        let Self { send, body, ok, fail, headers, again, done, mut saves, mut then, .. } =
+            self.clone();
+        let request = Request {
+            send: send?,
+            body,
+            ok: ok.unwrap_or_default(),
+            fail: fail.unwrap_or_default(),
+        };
+        saves.retain(|_, source| source.as_pointer().is_none());
+        for later in &mut then {
+            later.read_only |= self.read_only;
+        }
+        let first = Operation::with_headers(request, headers);
+        Some(Operation { read_only: self.read_only, saves, again, done, then, ..first })
+    }
+
+    /// The names under which other arguments use parts of its result, each with its JSON pointer.
+    pub fn saved_parts(&self) -> impl Iterator<Item = (&str, &str)> {
+        self.saves.iter().filter_map(|(name, source)| Some((name.as_str(), source.as_pointer()?)))
+    }
+
+    pub fn saves_parts(&self) -> bool {
+        self.saved_parts().next().is_some()
+    }
+
+    /// The request line and the body of each of its requests.
+    pub fn sent_texts(&self) -> impl Iterator<Item = &String> {
+        let later =
+            self.then.iter().flat_map(|it| [&it.request.send].into_iter().chain(&it.request.body));
+        self.send.iter().chain(&self.body).chain(later)
+    }
+
+    /// Removes what must not be stored from its HTTP requests.
+    pub fn redact(&mut self) {
+        if let Some(mut requests) = self.http_operation() {
+            requests.redact();
+            self.send = Some(requests.request.send);
+        }
+        self.headers.clear();
+        self.then.iter_mut().for_each(Operation::redact);
+    }
+
+    /// The same without its requests.
+    fn without_requests(&self) -> Self {
+        let mut saves = self.saves.clone();
+        saves.retain(|_, source| source.as_pointer().is_some());
+        Self {
+            saves,
+            send: None,
+            body: None,
+            ok: None,
+            fail: None,
+            headers: BTreeMap::new(),
+            again: None,
+            done: None,
+            then: Vec::new(),
+            ..self.clone()
+        }
+    }
+
+    fn has_keys_of_sequences(&self) -> bool {
+        let saves_for_requests = self.saves.values().any(|it| it.as_pointer().is_none());
+        saves_for_requests || self.again.is_some() || self.done.is_some() || !self.then.is_empty()
     }
 
     /// Whether it is neither read-only nor neutral.
@@ -124,13 +191,16 @@ impl UserOperation {
             return;
         }
         let mut arguments = self.value.as_object().cloned().unwrap_or_default();
-        for text in self.send.iter_mut().chain(&mut self.body) {
+        let later = self.then.iter_mut().map(|it| &mut it.request);
+        let later = later.flat_map(|it| [&mut it.send].into_iter().chain(&mut it.body));
+        for text in self.send.iter_mut().chain(&mut self.body).chain(later) {
             *text = argument_template::extract_arguments(text, pools, &mut arguments);
         }
         if !arguments.is_empty() {
             self.value = arguments.into();
         }
-        if self.ok.is_none() {
+        // Which response leads to the next request cannot be guessed.
+        if self.ok.is_none() && !self.has_keys_of_sequences() {
             let absent = self.read_only.then_some(("404", "nil"));
             let results = [("2xx", "{body}")].into_iter().chain(absent);
             self.ok = Some(Meanings::Results(results.map(|(a, b)| (a.into(), b.into())).collect()));
@@ -143,17 +213,20 @@ impl UserOperation {
     #[doc(hidden)]
     pub fn add_content_type(&mut self, client: &ClientConfig) {
         let common: BTreeMap<String, Value> = client.get("headers").unwrap_or_default();
-        let mut names = self.headers.keys().chain(common.keys());
-        if self.body.as_deref().is_some_and(crate::template::is_json)
-            && !names.any(|name| name.eq_ignore_ascii_case("content-type"))
-        {
-            self.headers.insert("Content-Type".to_owned(), "application/json".to_owned());
+        let later = self.then.iter_mut().map(|it| (&it.request.body, &mut it.headers));
+        for (body, headers) in [(&self.body, &mut self.headers)].into_iter().chain(later) {
+            let mut names = headers.keys().chain(common.keys());
+            if body.as_deref().is_some_and(crate::template::is_json)
+                && !names.any(|name| name.eq_ignore_ascii_case("content-type"))
+            {
+                headers.insert("Content-Type".to_owned(), "application/json".to_owned());
+            }
         }
     }
 
     #[doc(hidden)]
     pub fn check_templates(&self, pools: &Pools, is_http: bool) -> Result<(), ConfigError> {
-        let requests = Vec::from_iter(self.send.iter().chain(&self.body).map(String::as_str));
+        let requests = Vec::from_iter(self.sent_texts().map(String::as_str));
         let of_client: &[&str] = if is_http { &["key", "value"] } else { &[] };
         let (mut drawn, check) = (serde_json::Map::new(), |text, others| {
             argument_template::check_text(text, pools, others).map_err(|error| error.to_string())
@@ -180,20 +253,12 @@ impl UserOperation {
             {
                 "`body`, `ok` and `fail` apply only to the http client"
             }
+            _ if !is_http && self.has_keys_of_sequences() => {
+                "several requests need the http client"
+            }
             _ => return Ok(()),
         };
         Err(wrong.into())
-    }
-
-    /// Its request, for the HTTP client.
-    pub fn request(&self) -> Option<Request> {
-        let Self { send, body, ok, fail, .. } = self.clone();
-        Some(Request {
-            send: send?,
-            body,
-            ok: ok.unwrap_or_default(),
-            fail: fail.unwrap_or_default(),
-        })
     }
 }
 
@@ -224,12 +289,7 @@ impl UserWorkload {
                 UserOperation {
                     is_final: self.is_final(it),
                     ignore: [&it.ignore[..], &self.ignore].concat(),
-                    send: None,
-                    body: None,
-                    ok: None,
-                    fail: None,
-                    headers: BTreeMap::new(),
-                    ..it.clone()
+                    ..it.without_requests()
                 },
             )
         };
@@ -247,8 +307,8 @@ impl UserWorkload {
         } else if self.order.is_some() {
             return Err("[workload] order needs a model".into());
         }
-        let mut pointers =
-            self.operations.values().flat_map(|it| it.saves.values()).chain(&self.order);
+        let saved = self.operations.values().flat_map(UserOperation::saved_parts);
+        let mut pointers = saved.map(|(_, pointer)| pointer).chain(self.order.as_deref());
         if let Some(wrong) = pointers.find(|it| !it.is_empty() && !it.starts_with('/')) {
             return Err(
                 format!("[workload] {wrong:?} is not a JSON pointer; write \"/{wrong}\"").into()
@@ -272,15 +332,23 @@ impl UserWorkload {
                 Some(_) if speaks_lines => Err("send applies only to the http client".into()),
                 Some(_)
                     if !operation.keyed
-                        && operation
-                            .send
-                            .iter()
-                            .chain(&operation.body)
-                            .any(|it| it.contains("{key}")) =>
+                        && operation.sent_texts().any(|it| it.contains("{key}")) =>
                 {
                     Err("{key} needs keyed = true".into())
                 }
-                Some(request) => request.check(),
+                Some(requests)
+                    if operation.has_keys_of_sequences()
+                        && requests.sequence().any(|it| it.request.ok == Meanings::default()) =>
+                {
+                    Err("each of several requests needs `ok`".into())
+                }
+                Some(requests) if requests.sequence().any(|it| it.version.is_some()) => {
+                    Err("`version` belongs in [client.read]; use `saves`".into())
+                }
+                Some(requests) => requests.check(),
+                None if operation.has_keys_of_sequences() => {
+                    Err("`then`, `again` and `done` need send".into())
+                }
                 None if !operation.headers.is_empty() => Err("headers needs send".into()),
                 None if speaks_lines || sends_text && operation.value.is_string() => Ok(()),
                 None if sends_text => Err("needs a command or a statement as `send`".into()),

@@ -77,6 +77,7 @@ use targets_clients::description::{Ready, Speaks};
 use targets_clients::drivers::{ConfigError, Connection, SqlForms, StorableHeaders};
 use targets_clients::maelstrom::is_missing_key;
 use targets_clients::roles::{Topology, TopologyNode};
+use targets_clients::user_workload::UserOperation;
 use targets_core::address_book::AddressBook;
 use targets_core::client::AnyClient;
 use targets_core::interfaces::Interface;
@@ -304,14 +305,9 @@ impl SystemConfig {
 
     /// The secrets in the parts of the description that are not stored.
     fn literal_secrets(&self) -> Vec<String> {
-        let SystemFile { client, leader, workload, .. } = &self.description;
-        let clients = leader.iter().flat_map(|probe| &probe.client).chain([client]);
-        let operations = workload.iter().flat_map(|workload| workload.operations.values());
-        let requests = operations.map(|it| serde_json::json!([it.headers, { "send": it.send }]));
-        let mut found = targets_clients::drivers::literal_secrets("", &requests.collect());
-        for client in clients {
-            found.extend(client.literal_secrets());
-        }
+        let mut found = self.description.whole_client().literal_secrets();
+        let of_leader = self.description.leader.iter().flat_map(|probe| &probe.client);
+        found.extend(of_leader.flat_map(|client| client.literal_secrets()));
         found
     }
 
@@ -416,14 +412,10 @@ impl System for ExternalSystem {
         {
             *client = client.redacted();
         }
-        if let Some(workload) = &mut configuration.description.workload {
-            let is_http = self.0.description.has_http_client();
-            for operation in workload.operations.values_mut() {
-                operation.headers.clear();
-                if let Some(request) = operation.send.as_mut().filter(|_| is_http) {
-                    *request = secrets::mask_credentials(request).into_owned();
-                }
-            }
+        if let Some(workload) = &mut configuration.description.workload
+            && self.0.description.has_http_client()
+        {
+            workload.operations.values_mut().for_each(UserOperation::redact);
         }
         let SystemFile { system, roles, .. } = &self.0.description;
         let mut ready = roles.values().map(|role| &role.ready).chain([&system.ready]);

@@ -73,7 +73,7 @@ impl UserOperations {
         if !operations.values().map(|it| &it.value).chain(of_pools).all(can_generate) {
             return Err(refuse("ranges with the smaller number first, and a non-empty one-of"));
         }
-        let saves_values = operations.values().any(|it| !it.saves.is_empty());
+        let saves_values = operations.values().any(UserOperation::saves_parts);
         let ignored = settings.option(rounds::IGNORE).into_iter().flat_map(|it| it.split(','));
         let ignored = Vec::from_iter(ignored.map(str::to_owned));
         operations.values_mut().for_each(|it| it.ignore.extend_from_slice(&ignored));
@@ -122,7 +122,7 @@ impl UserOperations {
         };
         for (_, operation) in self.drawn().flat_map(|_| self.drawn()) {
             if is_ready(operation, &names) {
-                names.extend(operation.saves.keys().map(String::as_str));
+                names.extend(operation.saved_parts().map(|(name, _)| name));
             }
         }
         self.drawn()
@@ -158,7 +158,8 @@ impl UserOperations {
 
     /// What a keyed operation has saved belongs to its key.
     fn saved_values(&self, name: &str, key: Option<i64>) -> &[Value] {
-        let is_keyed = self.drawn().any(|(_, it)| it.keyed && it.saves.contains_key(name));
+        let is_keyed =
+            self.drawn().any(|(_, it)| it.keyed && it.saved_parts().any(|part| part.0 == name));
         self.saved.get(&(name.to_owned(), key.filter(|_| is_keyed))).map_or(&[], Vec::as_slice)
     }
 
@@ -170,7 +171,8 @@ impl UserOperations {
     /// Keeps the parts of a result that other arguments use.
     pub(crate) fn observe(&mut self, update: &Update<'_>) {
         let Update::Completed { op, outcome: Outcome::Ok(result), .. } = update else { return };
-        for (name, pointer) in self.all.iter().filter(|it| it.0 == op.f).flat_map(|it| &it.1.saves)
+        for (name, pointer) in
+            self.all.iter().filter(|it| it.0 == op.f).flat_map(|it| it.1.saved_parts())
         {
             let result = result.to_json();
             let Some(part) = result.pointer(pointer).filter(|it| !it.is_null()) else { continue };
@@ -223,7 +225,7 @@ impl UserOperations {
         let last_unique = UNIQUE_AFTER_CRASH + per_operation * history.len() as i64;
         let mut operations = Self { last_unique, ..self.clone() };
         for event in history.events().iter().filter(|event| event.kind == EventType::Ok) {
-            let mut saving = self.all.iter().filter(|(_, it)| !it.saves.is_empty());
+            let mut saving = self.all.iter().filter(|(_, it)| it.saves_parts());
             let Some((f, _)) = saving.find(|(f, _)| *f == history.text(event.f)) else { continue };
             let key = event.key.and_then(|key| history.text(key).parse().ok());
             let op = &Op { f, key, value: Datum::Nil };
@@ -273,7 +275,7 @@ impl UserOperations {
     /// of any run.
     pub(crate) fn finals(&mut self, key: Option<i64>, stream: &mut Stream) -> Vec<Op> {
         // Stored simulations, which have neither keys nor saved values, replay with these numbers.
-        let may_be_stored = self.all.iter().all(|(_, it)| !it.keyed && it.saves.is_empty());
+        let may_be_stored = self.all.iter().all(|(_, it)| !it.keyed && !it.saves_parts());
         let first = if may_be_stored { 1 << 40 } else { UNIQUE_IN_FINALS };
         self.last_unique = self.last_unique.max(first);
         let is_wanted = |it: &UserOperation| it.is_final && it.keyed == key.is_some();

@@ -30,6 +30,7 @@ struct Types {
     command: Value,
     ready: Value,
     responses: Value,
+    requests: Value,
     headers: Value,
 }
 
@@ -41,6 +42,7 @@ pub fn schema() -> Value {
         switch: json!({ "type": "boolean" }),
         number: json!({ "type": "integer", "minimum": 0 }),
         command: json!({ "type": ["string", "array"], "items": { "type": "string" } }),
+        requests: json!({ "type": ["object", "array"] }),
         ready: json!({ "type": ["integer", "string"] }),
         headers: named(&json!({ "type": "string" })),
         responses: json!({ "type": ["integer", "array", "object"] }),
@@ -238,8 +240,11 @@ impl Types {
         ])
     }
 
-    fn request(&self) -> [(&'static str, &Value, &'static str); 6] {
-        [
+    fn request(&self) -> Vec<(&'static str, &Value, &'static str)> {
+        vec![
+            ("then", &self.requests, "The requests that follow this one"),
+            ("again", &self.responses, "Responses after which the request is repeated"),
+            ("done", &self.responses, "Responses with which the operation succeeds at once"),
             ("headers", &self.headers, "Headers of this request"),
             ("retry", &self.number, "How often an indeterminate request is sent again"),
             ("send", &self.text, "The HTTP method and path"),
@@ -254,14 +259,11 @@ impl Types {
     }
 
     fn client(&self) -> Value {
-        let Self { any, responses, switch, .. } = self;
+        let Self { any, switch, .. } = self;
         let more = [
             ("version", any, "For read: where to find the version in the response"),
-            ("then", &json!({ "type": ["object", "array"] }), "The requests that follow this one"),
             ("saves", &named(any), "The parts of the response that become {saved:NAME}"),
-            ("again", responses, "Responses after which the request is repeated"),
             ("safe", &self.switch, "Whether it may reach a cluster that outlives the run"),
-            ("done", responses, "Responses with which the operation succeeds at once"),
             ("read-only", switch, "Whether this request has no effect"),
         ];
         let operation = table(&[&self.request()[..], &more].concat());
@@ -282,7 +284,7 @@ impl Types {
 
     fn workload(&self) -> Value {
         let Self { any, switch, number, command, text, .. } = self;
-        let (pointers, fields) = (named(text), json!({ "type": "array", "items": text }));
+        let fields = json!({ "type": "array", "items": text });
         let own = [
             ("weight", number, "The relative frequency of the operation"),
             ("value", any, "The argument; \"1..9\", \"unique\" and one-of generate values"),
@@ -293,7 +295,7 @@ impl Types {
             ("safe", switch, "Whether the operation may be sent to a cluster that others use"),
             ("final", switch, "Whether the operation also runs after the faults are healed"),
             ("keyed", switch, "Whether the operation gets one of the workload's keys"),
-            ("saves", &pointers, "JSON pointers to parts of the result, for other arguments"),
+            ("saves", &named(any), "JSON pointers for other arguments, or templates for `then`"),
         ];
         let operations = named(&table(&[&own[..], &self.request()].concat()));
         table(&[

@@ -403,16 +403,14 @@ impl<'a> Talk<'a> {
         let why = &*targets_core::secrets::mask_error(why);
         say(&format!("    {} {word}: {}", op.f, harmless_sentence(why)));
         let heard = said.last().map(|(_, heard)| heard.as_str());
-        let of_workload =
-            self.asks.expanded_workload().and_then(|it| it.operations.get(op.f)?.request());
         let is_refusal = matches!(outcome, Outcome::Fail(_))
             && heard.is_some()
             && !is_unreadable(why)
             && !is_for_good(why);
         // The last response of a sequence need not belong to its first request.
-        let only_request =
-            self.asks.client.request(op.f).filter(|_| !self.asks.client.has_sequence(op.f));
-        match (of_workload.as_ref().or(only_request), heard.and_then(status)) {
+        let client = self.asks.whole_client();
+        let only_request = client.request(op.f).filter(|_| !client.has_sequence(op.f));
+        match (only_request, heard.and_then(status)) {
             _ if let Some(reason) = why.strip_prefix(checkers::logins::REFUSED) => {
                 let cause =
                     format!("the client's login is rejected: {}", harmless_sentence(reason));

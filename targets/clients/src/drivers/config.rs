@@ -163,14 +163,7 @@ impl ClientConfig {
             }
             !has(Secrecy::Secret)
         });
-        let redact = |Operation { headers, request, .. }: &mut Operation| {
-            headers.clear();
-            request.send = targets_core::secrets::mask_credentials(&request.send).into_owned();
-        };
-        for operation in redacted.requests.values_mut() {
-            redact(operation);
-            operation.then.iter_mut().for_each(redact);
-        }
+        redacted.requests.values_mut().for_each(Operation::redact);
         redacted
     }
 

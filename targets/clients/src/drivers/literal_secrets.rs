@@ -22,7 +22,7 @@ impl ClientConfig {
 }
 
 /// The secrets in a value that is left out of stored runs, and in all its fields.
-pub fn literal_secrets(name: &str, value: &Value) -> Vec<String> {
+fn literal_secrets(name: &str, value: &Value) -> Vec<String> {
     match value {
         Value::Object(fields) => {
             fields.iter().flat_map(|(name, value)| literal_secrets(name, value)).collect()

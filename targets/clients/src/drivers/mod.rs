@@ -45,10 +45,10 @@ pub use http::HttpClient;
 pub use http::IGNORES_IF_NONE_MATCH;
 pub use http::{BODY_BYTES_MAX, HttpProbe, Page, StorableHeaders, storable_headers};
 #[doc(hidden)]
-pub use literal_secrets::literal_secrets;
 pub use none::NAME as NO_CLIENT;
 pub use program::ProgramClient;
-pub use request::Operation;
+pub(crate) use request::one_or_several;
+pub use request::{Operation, Source};
 pub use serves::database_interface;
 pub use sql::forms::SqlForms;
 pub use stdio::{NAME as STDIO, start_relay};

@@ -1,5 +1,4 @@
-//! The table of one operation of the HTTP client, with the keys that the released [`Request`]
-//! lacks.
+//! The HTTP requests of one operation, of `[client]` or of `[workload]`.
 
 use super::error::ConfigError;
 use crate::description::{Meanings, Request};
@@ -24,43 +23,51 @@ const RESULT_PLACEHOLDERS: &[&str] =
 #[serde(from = "Table", rename_all = "kebab-case")]
 pub struct Operation {
     #[serde(flatten)]
-    pub(super) request: Request,
+    pub(crate) request: Request,
     /// Beside those of `[client.headers]`.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
-    pub(super) headers: BTreeMap<String, String>,
+    pub(crate) headers: BTreeMap<String, String>,
     /// Of `read`: where its response has the version of the value.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub(super) version: Option<Source>,
+    pub(crate) version: Option<Source>,
     /// Overrides `retry` of `[client]`.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub(super) retry: Option<u8>,
+    pub(crate) retry: Option<u8>,
     /// What later requests get as `{saved:NAME}`.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
-    pub(super) saves: BTreeMap<String, Source>,
+    pub(crate) saves: BTreeMap<String, Source>,
     /// The responses after which this request is sent again.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub(super) again: Option<Meanings>,
+    pub(crate) again: Option<Meanings>,
     /// The responses with which the operation succeeds without its later requests.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub(super) done: Option<Meanings>,
+    pub(crate) done: Option<Meanings>,
     #[serde(skip_serializing_if = "std::ops::Not::not")]
-    pub(super) read_only: bool,
+    pub(crate) read_only: bool,
     /// Whether it may be sent to a cluster that outlives the run, whatever it writes.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
-    pub(super) safe: bool,
+    pub(crate) safe: bool,
     #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub(super) then: Vec<Operation>,
+    pub(crate) then: Vec<Operation>,
 }
 
 /// Where a response has a value, such as `{header:ETag}`.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(untagged, expecting = "expected a text such as \"{body:/id}\", or one for each status")]
-pub(super) enum Source {
+pub enum Source {
     Text(String),
     ByResponse(BTreeMap<String, String>),
 }
 
 impl Source {
+    /// A JSON pointer into an operation's result, unlike a template, has no placeholder.
+    pub fn as_pointer(&self) -> Option<&str> {
+        match self {
+            Self::Text(text) if text.starts_with('/') || !text.contains('{') => Some(text),
+            _ => None,
+        }
+    }
+
     fn check(&self) -> Result<(), ConfigError> {
         match self {
             Self::Text(text) => check_placeholders(text, RESULT_PLACEHOLDERS),
@@ -96,7 +103,9 @@ struct Table {
 }
 
 /// Unlike an untagged enum, it keeps the error of a table.
-fn one_or_several<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Vec<Operation>, D::Error> {
+pub(crate) fn one_or_several<'de, D: Deserializer<'de>>(
+    deserializer: D,
+) -> Result<Vec<Operation>, D::Error> {
     struct Requests;
 
     impl<'de> Visitor<'de> for Requests {
@@ -150,8 +159,16 @@ impl Operation {
     }
 
     /// This request, and those that follow it.
-    pub(super) fn sequence(&self) -> impl Iterator<Item = &Self> {
+    pub fn sequence(&self) -> impl Iterator<Item = &Self> {
         std::iter::once(self).chain(&self.then)
+    }
+
+    /// Removes what must not be stored, also from the requests that follow.
+    pub(crate) fn redact(&mut self) {
+        self.headers.clear();
+        self.request.send =
+            targets_core::secrets::mask_credentials(&self.request.send).into_owned();
+        self.then.iter_mut().for_each(Self::redact);
     }
 
     fn sent_texts(&self) -> impl Iterator<Item = &String> {

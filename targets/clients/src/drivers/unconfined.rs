@@ -53,7 +53,7 @@ fn drawn_placeholders(text: &str, fresh: &[String]) -> Vec<String> {
 
 /// Whether `{key}` is all that the address of a request draws. Anything else that a user's workload
 /// draws may name what exists already, as in `PUT /orders/{order}/owner/{key}`.
-pub fn is_addressed_by_key_alone(request: &str) -> bool {
+fn is_addressed_by_key_alone(request: &str) -> bool {
     let drawn = drawn_placeholders(request, &[]);
     !drawn.is_empty() && drawn.iter().all(|it| it == "{key}")
 }
@@ -119,6 +119,20 @@ pub(super) fn of_sequence(
         }
     }
     found
+}
+
+impl Operation {
+    /// Whether the requests of a user's own operation write only to the run's fresh keys, if at all.
+    pub fn is_confined(&self, has_fresh_key: bool) -> bool {
+        self.sequence().enumerate().all(|(position, it)| {
+            let send = &it.request.send;
+            // A search may be a POST, but no other method that writes is read-only.
+            let always_writes = matches!(send.split(' ').next(), Some("PUT" | "PATCH" | "DELETE"));
+            let only_reads =
+                it.read_only && !always_writes || position > 0 && has_safe_method(send);
+            it.safe || only_reads || has_fresh_key && is_addressed_by_key_alone(send)
+        })
+    }
 }
 
 #[cfg(test)]

@@ -258,7 +258,7 @@ impl SystemFile {
     }
 
     /// `[client]` as its driver gets it, with the requests of `[workload]`.
-    pub(super) fn whole_client(&self) -> ClientConfig {
+    pub fn whole_client(&self) -> ClientConfig {
         let mut client = self.direct_client();
         for (name, operation) in self.expanded_workload().into_iter().flat_map(|it| it.operations) {
             if let Some(request) = operation.http_operation() {

@@ -26,9 +26,14 @@ impl SystemFile {
         let ClusterSteps { prepare, setup, after_start, ready, reuse_setup, .. } = &self.cluster;
         let saving = || setup.iter().chain(after_start).chain(ready);
         let known = Vec::from_iter(saving().flat_map(|step| step.saves.keys().cloned()));
-        let without_client = Self { client: Default::default(), ..self.clone() };
-        let used =
-            [names_used_by(&without_client), self.client.values_needed_from_steps()].concat();
+        let without_client = Self { client: Default::default(), workload: None, ..self.clone() };
+        let generated =
+            self.expanded_workload().map(|it| (it.option(), it.checker, it.model, it.pools));
+        let used = [
+            names_used_by(&(without_client, generated)),
+            self.whole_client().values_needed_from_steps(),
+        ]
+        .concat();
         match used.iter().find(|name| !known.contains(name)) {
             Some(name) if known.is_empty() => {
                 return Err(format!(

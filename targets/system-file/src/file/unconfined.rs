@@ -5,7 +5,7 @@ use crate::steps::{ClusterSteps, LeaderProbe, Step, shown};
 use crate::{Effects, FaultCommand};
 use targets_clients::description::Ready;
 use targets_clients::drivers::Unconfined;
-use targets_clients::drivers::unconfined::{has_safe_method, is_addressed_by_key_alone};
+use targets_clients::drivers::unconfined::has_safe_method;
 use targets_clients::user_workload::UserOperation;
 use targets_core::interfaces::Interface;
 use targets_core::secrets::mask;
@@ -101,14 +101,14 @@ impl SystemFile {
     }
 
     fn is_confined(&self, operation: &UserOperation) -> bool {
-        let request = operation.send.as_deref().filter(|_| self.has_http_client());
-        let method = request.and_then(|it| it.split(' ').next());
-        // A search may be a POST, but no other method that writes is read-only.
-        let only_reads = operation.read_only && !matches!(method, Some("PUT" | "PATCH" | "DELETE"));
         let is_key_from_pool = self.workload.iter().any(|it| it.pools.contains_key("key"));
-        let has_fresh_key =
-            operation.keyed && !is_key_from_pool && request.is_some_and(is_addressed_by_key_alone);
-        operation.safe.unwrap_or(only_reads || has_fresh_key)
+        let has_fresh_key = operation.keyed && !is_key_from_pool;
+        let requests = operation.http_operation().filter(|_| self.has_http_client());
+        let by_default = match requests {
+            Some(requests) => requests.is_confined(has_fresh_key),
+            None => operation.read_only,
+        };
+        operation.safe.unwrap_or(by_default)
     }
 
     /// The commands of the steps that a run cannot do without: their paths in the file, and the

@@ -52,7 +52,7 @@ impl SystemFile {
         match &self.workload {
             Some(workload) if operation.send.is_some() && self.has_http_client() => {
                 operation.move_draws_to_value(&workload.pools, true);
-                let texts = Vec::from_iter(operation.send.into_iter().chain(operation.body));
+                let texts = Vec::from_iter(operation.sent_texts().map(String::as_str));
                 let fill = |placeholder: &str, inside: Option<&str>| match placeholder {
                     "value" => argument.pointer(inside.unwrap_or_default()).map(text_of),
                     _ => Some(format!("{{{placeholder}}}")),

@@ -234,7 +234,10 @@ struct Plan {
 impl Plan {
     fn new(connection: &Connection<'_>) -> Result<Self, ConfigError> {
         let Connection { folder, client, interface, book, tap, .. } = *connection;
-        if let Some(cas) = client.operations().get("cas") {
+        // The names of a user's own operations mean nothing.
+        if let Some(cas) =
+            client.operations().get("cas").filter(|_| interface != Interface::Commands)
+        {
             cas.check_comparison().map_err(|error| error.within("[client.cas]"))?;
         }
         let read = client.operations().get("read");

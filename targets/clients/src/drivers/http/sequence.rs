@@ -16,6 +16,7 @@ use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
+use targets_core::interfaces::Interface;
 use targets_core::saved_values;
 use tokio::time::{Instant, sleep};
 
@@ -224,7 +225,7 @@ impl HttpClient {
     ) -> Result<(), Outcome> {
         let Progress { plan, op, .. } = *progress;
         let read = Op { f: "read", key: op.key, value: Datum::Nil };
-        let compares = stage.reads_key && op.f == "cas";
+        let compares = stage.reads_key && op.f == "cas" && plan.interface != Interface::Commands;
         let mut current = None;
         if compares || !matches!(stage.table.meaning(response.heard()), Meaning::Done(_)) {
             let asked = (&stage.table, if compares { &read } else { op });
