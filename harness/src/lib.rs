@@ -139,7 +139,7 @@ pub fn main_with(own: &'static [Target]) -> ExitCode {
         && command == "node"
         && !file.as_encoded_bytes().starts_with(b"-")
     {
-        return harness_commands::dispatch(Action::Node { file: file.into() }, None);
+        return harness_commands::dispatch(Action::Node { file: file.into() });
     }
     // Git takes the usual code for a bad commit.
     let is_bisection = ["verify", "--bisect"].iter().all(|it| words.iter().any(|word| word == it));
@@ -148,7 +148,7 @@ pub fn main_with(own: &'static [Target]) -> ExitCode {
         Ok(invocation) => {
             invocation.color.choose();
             invocation.preferences.choose();
-            harness_commands::dispatch(invocation.command, invocation.environment)
+            harness_commands::dispatch(invocation.command)
         }
         Err(error) => {
             // A closed pipe is the reader's choice, not our failure.

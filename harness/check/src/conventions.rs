@@ -11,9 +11,9 @@ use harness_store::history_file::Loaded;
 use std::path::Path;
 
 /// Translates function names, keys, absent keys and lists of balances.
-pub(super) fn translate(Request { args, flags, model, .. }: Request<'_>, loaded: &mut Loaded) {
+pub(super) fn translate(Request { args, model, .. }: Request<'_>, loaded: &mut Loaded) {
     let (history, notes) = (&mut loaded.reading.history, &mut loaded.notes);
-    notes.extend(functions::rename(flags, functions::supported_by(model), history));
+    notes.extend(functions::rename(&args.functions, functions::supported_by(model), history));
     notes.extend(keys::take_out(args, model, loaded.format, history));
     if (model.object().is_some() || model.has_scans())
         && let count @ 1.. = history.treat_absent_reads_as_nil()

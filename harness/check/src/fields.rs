@@ -110,7 +110,7 @@ impl<'a> FieldCheck<'a> {
 
     /// The note on the fields beside the values, which the model has not seen.
     pub(super) fn note_on_others(&self, task: &Task<'_>, reading: &Reading) -> Option<String> {
-        let (mut assumed, flags) = (Assumptions::default(), task.request.flags);
+        let (mut assumed, flags) = (Assumptions::default(), &task.request.args.functions);
         let is_declared = |name: &str| {
             flags
                 .key_field

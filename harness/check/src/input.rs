@@ -22,7 +22,7 @@ pub(super) fn judge(
     input: &str,
     programs: &mut Programs,
 ) -> Result<Answer, Failure> {
-    let (Request { args, flags, .. }, path) = (request, Path::new(input));
+    let (Request { args, .. }, path) = (request, Path::new(input));
     let stored = || {
         RunDir::find(&args.store.store, input).map_err(|failure| match path.exists() {
             true => failure,
@@ -41,7 +41,7 @@ pub(super) fn judge(
         return as_recorded(args, input, &run);
     }
     let is_as_recorded = is_run && !question::asks_something(args);
-    if !flags.rules().is_empty()
+    if !args.functions.rules().is_empty()
         && (is_as_recorded || matches!(request.model, Model::BuiltIn(Question::Transactions(_))))
     {
         let problem = "--map-function and --ignore-function need an object or an invariant";
@@ -49,7 +49,7 @@ pub(super) fn judge(
     }
     let (file, model) = match is_run {
         true if is_as_recorded => return as_recorded(args, input, &stored()?),
-        true => (stored()?.history()?, Model::of(args, flags, Semantics::STRICT)?),
+        true => (stored()?.history()?, Model::of(args, Semantics::STRICT)?),
         false => (history_file::locate(path)?, request.model.clone()),
     };
     let request = Request { model: &model, ..request };

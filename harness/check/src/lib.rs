@@ -50,7 +50,7 @@ use checkers_core::history::History;
 use checkers_core::verdict::Judgement;
 use checkers_linearizable::Semantics;
 use harness_case::cli::check::CheckArgs;
-use harness_case::cli::functions::FunctionArgs;
+
 use harness_config::exit::{Ending, Failure};
 use harness_config::terminal::output::tell;
 use model::Model;
@@ -59,15 +59,15 @@ use rayon::prelude::*;
 use task::Request;
 
 /// Judges everything that was named, even when some of it cannot be read.
-pub fn check(args: &CheckArgs, names: &FunctionArgs) -> Result<Ending, Failure> {
+pub fn check(args: &CheckArgs) -> Result<Ending, Failure> {
     let args = &input::with_model_of_runs(args);
-    let model = &Model::of(args, names, Semantics::default())?;
+    let model = &Model::of(args, Semantics::default())?;
     let command = &Vec::from_iter(
         ["tribunal".to_owned()]
             .into_iter()
             .chain(std::env::args_os().skip(1).map(|word| word.to_string_lossy().into_owned())),
     );
-    let request = Request { args, flags: names, model, command, keeps_history: false };
+    let request = Request { args, model, command, keeps_history: false };
     if let (true, Model::BuiltIn(question)) = (args.stream, model) {
         let question = question::of_a_stream(args, question)?;
         // What is said of a stream is said at once, and not only when all of them have ended.
@@ -106,9 +106,9 @@ pub struct Checked {
 /// Judges the only input, and gives its history as the checkers saw it.
 pub fn one(args: &CheckArgs) -> Result<Checked, Failure> {
     let args = &input::with_model_of_runs(args);
-    let flags = &FunctionArgs::default();
-    let model = &Model::of(args, flags, Semantics::default())?;
-    let request = Request { args, flags, model, command: &[], keeps_history: true };
+
+    let model = &Model::of(args, Semantics::default())?;
+    let request = Request { args, model, command: &[], keeps_history: true };
     let answer = input::judge(request, &args.inputs[0], &mut Programs::default())?;
     let history = answer.history.unwrap_or_default();
     Ok(Checked { history, judgements: answer.verdict.judgements, notes: answer.notes })

@@ -269,7 +269,7 @@ impl<'a> Trial<'a, '_> {
     /// Some recorders write an invocation only with its completion, or one client after another. It
     /// renumbers the events, so it has to be the last meaning that is applied.
     fn order_of_times(&self) -> Option<Meaning<'a>> {
-        let is_open = self.task.request.flags.event_order.is_none();
+        let is_open = self.task.request.args.functions.event_order.is_none();
         self.reading.history.assumptions.raised_times.first().filter(|_| is_open)?;
         let question = format!(
             "if the times of the events say when they happened:{}\nif their order in the file says that, as in Jepsen:{}",
@@ -280,7 +280,7 @@ impl<'a> Trial<'a, '_> {
     }
 
     fn undeclared_fields(&self) -> BTreeSet<String> {
-        let (history, flags) = (&self.reading.history, self.task.request.flags);
+        let (history, flags) = (&self.reading.history, &self.task.request.args.functions);
         let names = rustc_hash::FxHashSet::from_iter(
             history.assumptions.other_fields.iter().map(|it| it.name),
         );

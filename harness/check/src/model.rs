@@ -5,7 +5,6 @@ use super::{question, unused};
 use checkers::invariants::{DeliveryClaim, Invariant};
 use checkers_linearizable::{Object, Semantics};
 use harness_case::cli::check::CheckArgs;
-use harness_case::cli::functions::FunctionArgs;
 use harness_config::claim;
 use harness_config::exit::Failure;
 use harness_run::verdict::judge::{Promise, Question};
@@ -24,16 +23,12 @@ pub(super) enum Model {
 
 impl Model {
     /// `base` has the semantics where the flags say nothing.
-    pub(super) fn of(
-        args: &CheckArgs,
-        flags: &FunctionArgs,
-        base: Semantics,
-    ) -> Result<Self, Failure> {
+    pub(super) fn of(args: &CheckArgs, base: Semantics) -> Result<Self, Failure> {
         // A command has a space or a slash, and the name of a built-in model has neither.
         if let Some(command) = args.model.as_deref().filter(|model| model.contains([' ', '/'])) {
             return Self::of_program(args, command);
         }
-        if flags.order.is_some() {
+        if args.functions.order.is_some() {
             return Err(Failure::Usage("--order applies only to a model program".to_owned()));
         }
         if let Some(workload) = named_workload(args) {

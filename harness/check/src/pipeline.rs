@@ -52,7 +52,7 @@ fn judge_history(
     if let Some(index) = final_from {
         loaded.reading.history.mark_final_reads_from(index);
     }
-    if task.request.flags.event_order == Some(EventOrder::Time) {
+    if task.request.args.functions.event_order == Some(EventOrder::Time) {
         conventions::order_by_time(task, &mut loaded);
     }
     conventions::translate(task.request, &mut loaded);

@@ -53,9 +53,9 @@ impl Programs {
         self.kept.take_if(|(kept_for, _)| *kept_for != run);
         let (_, model) = self.kept.get_or_insert_with(|| {
             let mut declared = of_run.unwrap_or_default();
-            declared.order = task.request.flags.order.clone().or(declared.order);
+            declared.order = task.request.args.functions.order.clone().or(declared.order);
             declared.has_independent_keys =
-                args.independent || !task.request.flags.key_field.is_empty();
+                args.independent || !task.request.args.functions.key_field.is_empty();
             let processes = ModelProcesses::new(words.clone(), Path::new("."), args.budget);
             (run, ProgramModel::new(Box::new(processes), declared))
         });

@@ -23,18 +23,19 @@ const CHARS_MAX: usize = 80;
 
 /// Applies the meanings that the user has declared, and returns notes on them.
 pub(super) fn apply_flags(task: &Task<'_>, history: &mut History) -> Result<Vec<String>, Failure> {
-    let (request @ Request { args, flags, model, .. }, mut notes) = (task.request, Vec::new());
-    if !flags.definite_error.is_empty() {
+    let (request @ Request { args, model, .. }, mut notes) = (task.request, Vec::new());
+    if !args.functions.definite_error.is_empty() {
         make_errors_definite(history, &definite_errors(request, history), model);
     }
     if !matches!(model, Model::Program(_)) {
         take_true_for_acknowledgment(history);
     }
     let is_key = |name: &String| name.eq_ignore_ascii_case(KEY_FIELD);
-    if model.has_names_in_values() && flags.ignore_field.iter().any(is_key) {
+    if model.has_names_in_values() && args.functions.ignore_field.iter().any(is_key) {
         remove_keys(history);
     }
-    let fields = Vec::from_iter(flags.key_field.iter().filter(|name| !is_key(name)).cloned());
+    let fields =
+        Vec::from_iter(args.functions.key_field.iter().filter(|name| !is_key(name)).cloned());
     if let Some(name) = fields.iter().find(|name| values_of_field(history, name).is_empty()) {
         let (file, name) = (task.file.display(), quoted(name, CHARS_MAX));
         return Err(Failure::Usage(format!(
@@ -43,8 +44,8 @@ pub(super) fn apply_flags(task: &Task<'_>, history: &mut History) -> Result<Vec<
     }
     add_fields_to_keys(history, &fields);
     history.assumptions.has_independent_keys |=
-        model.has_names_in_values() && flags.key_field.iter().any(is_key);
-    if let Some(name) = &flags.argument_field
+        model.has_names_in_values() && args.functions.key_field.iter().any(is_key);
+    if let Some(name) = &args.functions.argument_field
         && make_field_the_argument(history, name) == 0
     {
         notes.push(format!(
@@ -77,16 +78,16 @@ fn matches_error(pattern: &str, text: &str) -> bool {
 }
 
 /// A star alone stands for the errors that have two meanings, and that no other pattern names.
-fn definite_errors(Request { flags, .. }: Request<'_>, history: &History) -> Vec<Symbol> {
+fn definite_errors(Request { args, .. }: Request<'_>, history: &History) -> Vec<Symbol> {
     let is_named = |patterns: &[String], error: Symbol| {
         patterns.iter().any(|it| it != "*" && matches_error(it, history.text(error)))
     };
     let all = FxHashSet::from_iter(history.events().iter().filter_map(|event| event.error));
-    let named = all.into_iter().filter(|error| is_named(&flags.definite_error, *error));
-    let has_star = flags.definite_error.iter().any(|it| it == "*");
+    let named = all.into_iter().filter(|error| is_named(&args.functions.definite_error, *error));
+    let has_star = args.functions.definite_error.iter().any(|it| it == "*");
     let others = history.assumptions.ambiguous_errors.iter().copied();
     named
-        .chain(others.filter(|it| has_star && !is_named(&flags.indeterminate_error, *it)))
+        .chain(others.filter(|it| has_star && !is_named(&args.functions.indeterminate_error, *it)))
         .collect()
 }
 
@@ -95,7 +96,14 @@ pub(super) fn undeclared_errors(
     history: &History,
     errors: &[Symbol],
 ) -> Vec<Symbol> {
-    let declared = || request.flags.definite_error.iter().chain(&request.flags.indeterminate_error);
+    let declared = || {
+        request
+            .args
+            .functions
+            .definite_error
+            .iter()
+            .chain(&request.args.functions.indeterminate_error)
+    };
     let is_declared = |text: &str| declared().any(|pattern| matches_error(pattern, text));
     errors.iter().copied().filter(|error| !is_declared(history.text(*error))).collect()
 }

@@ -7,7 +7,7 @@ use checkers_core::history::fields::FieldPolicy;
 use checkers_core::history::import::Format;
 use checkers_linearizable::Object;
 use harness_case::cli::check::CheckArgs;
-use harness_case::cli::functions::{EventOrder, FunctionArgs};
+use harness_case::cli::functions::EventOrder;
 use harness_config::exit::Failure;
 use harness_config::terminal::shell;
 use harness_run::verdict::judge::Spend;
@@ -20,7 +20,7 @@ use std::time::Instant;
 #[derive(Clone, Copy)]
 pub(super) struct Request<'a> {
     pub(super) args: &'a CheckArgs,
-    pub(super) flags: &'a FunctionArgs,
+
     pub(super) model: &'a Model,
     /// The words of the command line, if it is one of `tribunal check`.
     pub(super) command: &'a [String],
@@ -40,18 +40,23 @@ pub(super) struct Task<'a> {
 impl Request<'_> {
     pub(super) fn field_policy(&self) -> FieldPolicy {
         FieldPolicy {
-            ignored: self.flags.ignore_field.clone(),
+            ignored: self.args.functions.ignore_field.clone(),
             mapped_functions: Vec::from_iter(
-                self.flags.rules().into_iter().filter_map(|(f, to)| Some((f.into(), to?.into()))),
+                self.args
+                    .functions
+                    .rules()
+                    .into_iter()
+                    .filter_map(|(f, to)| Some((f.into(), to?.into()))),
             ),
             declared: self
-                .flags
+                .args
+                .functions
                 .key_field
                 .iter()
-                .chain(&self.flags.argument_field)
+                .chain(&self.args.functions.argument_field)
                 .cloned()
                 .collect(),
-            is_sorted_later: self.flags.event_order == Some(EventOrder::Time),
+            is_sorted_later: self.args.functions.event_order == Some(EventOrder::Time),
             is_verbatim: matches!(self.model, Model::Program(_)),
             distrusts_echoes: self.model.object() == Some(Object::Counter)
                 || self.model.invariant() == Some(Invariant::Counter),

@@ -12,7 +12,7 @@ use std::process::ExitCode;
 
 fn tribunal(words: &str) -> ExitCode {
     let parsed = Invocation::parse_words(["tribunal"].into_iter().chain(words.split(' '))).unwrap();
-    dispatch(parsed.command, parsed.environment)
+    dispatch(parsed.command)
 }
 
 #[test]

@@ -1,6 +1,5 @@
 //! `tribunal doctor`: what this machine can do, tried out and not guessed, and how to get the rest.
 
-use harness_case::backends::Selection;
 use harness_case::cli::DoctorArgs;
 use harness_config::exit::{Ending, Failure};
 use harness_config::terminal::screen::{harmless, listing, say};
@@ -8,7 +7,8 @@ use harness_run::needs::{self, Finding};
 use std::path::Path;
 
 /// Tries everything. Ends with code 2 when something is missing.
-pub(super) fn doctor(args: &DoctorArgs, environment: &Selection) -> Result<Ending, Failure> {
+pub(super) fn doctor(args: &DoctorArgs) -> Result<Ending, Failure> {
+    let environment = &args.on;
     match &args.suite {
         Some(file) => of_suite(file),
         None => environment.backend.diagnose(environment.argument()),

@@ -4,7 +4,7 @@
 use super::hunt::{self, Settings};
 use super::run::run_with;
 use harness_case::cli::exec::{ExecFlags, ExploreFlags, SETTINGS, UpFlags};
-use harness_case::cli::hunt::{HuntArgs, HuntFlags};
+use harness_case::cli::hunt::HuntArgs;
 use harness_case::{CaseDraft, settings_of};
 use harness_config::exit::{Ending, Failure, conclude};
 use harness_config::terminal::Progress;
@@ -54,22 +54,19 @@ fn explore(ExecFlags { mut given, words, exploration }: ExecFlags) -> Result<End
     (draft.spec.attempt, draft.spec.op_timeout) = (Some(AttemptMode::Recheck), time);
     let args = HuntArgs {
         target: draft.spec.target.clone(),
-        bug: None,
-        seed: None,
-        seeds: None,
+
         time: Some(time),
         threads: exploration.threads,
-        shard: harness_config::shard::Shard::ALL,
-        keep_going: false,
-        resume: false,
+
         fresh: true,
         json: draft.spec.json,
         progress,
-        pins: Default::default(),
+
         store: StoreArgs { store: draft.spec.store.clone() },
+        ..HuntArgs::default()
     };
     let settings = Settings::of_exploration(draft, PartialSpec { faults, ..given }, &exploration)?;
-    hunt::search(&args, &HuntFlags::default(), &settings)
+    hunt::search(&args, &settings)
 }
 
 fn load(

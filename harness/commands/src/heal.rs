@@ -16,9 +16,9 @@ use nemesis::ledger::{self, Mode, Outcome, Replay};
 use nemesis::sweep::{self, Owner, Swept};
 
 /// Undoes, or only says, what is left over.
-pub(super) fn heal(args: &HealArgs, environment: Option<&Selection>) -> Result<Ending, Failure> {
+pub(super) fn heal(args: &HealArgs) -> Result<Ending, Failure> {
     let mode = if args.check { Mode::Check } else { Mode::Undo };
-    let remaining = match environment {
+    let remaining = match &args.on {
         Some(environment) => heal_environment(environment, mode)?,
         None => heal_runs(args, mode)?,
     };

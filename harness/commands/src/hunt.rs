@@ -4,7 +4,7 @@ use crate::stored_hunt;
 use checkers_core::reason::Reason;
 use harness_case::backends::Selection;
 use harness_case::cli::exec::ExploreFlags;
-use harness_case::cli::hunt::{HuntArgs, HuntFlags};
+use harness_case::cli::hunt::HuntArgs;
 use harness_case::cli::invocation::{Action, Invocation};
 use harness_case::{CaseDraft, TestCase, random_seed};
 use harness_config::PartialSpec;
@@ -70,21 +70,17 @@ pub(super) struct Settings {
     pub(super) warnings: Vec<String>,
 }
 
-pub(super) fn hunt(args: &HuntArgs, flags: &HuntFlags) -> Result<Ending, Failure> {
-    search(args, flags, &Settings::new(args, flags)?)
+pub(super) fn hunt(args: &HuntArgs) -> Result<Ending, Failure> {
+    search(args, &Settings::new(args)?)
 }
 
-pub(super) fn search(
-    args: &HuntArgs,
-    flags: &HuntFlags,
-    settings: &Settings,
-) -> Result<Ending, Failure> {
+pub(super) fn search(args: &HuntArgs, settings: &Settings) -> Result<Ending, Failure> {
     let Settings { base, stops_on_violation, cases_max, .. } = settings;
     needs::check_installed(base.system, &base.environment)?;
     base.install_node_names();
     let (path, new) = settings.locate(args)?;
     let corpus =
-        flags.corpus.as_ref().map(|it| CorpusDirectory::open(it, &new.subject)).transpose()?;
+        args.corpus.as_ref().map(|it| CorpusDirectory::open(it, &new.subject)).transpose()?;
     let _lock = directory::lock(&path)?;
     let (mut journal, note) = settings.open(args, &path, new)?;
     settings.warnings.iter().for_each(|it| _ = journal.add_warning(Reason::SettingIgnored, it));
@@ -166,7 +162,7 @@ pub(super) fn search(
         say_json(&document);
         halted.iter().for_each(|(_, why)| tell(&format!("tribunal: the hunt was stopped: {why}")));
     }
-    let ending = journal.conclude(flags.deny_warnings || base.spec.deny_warnings)?;
+    let ending = journal.conclude(args.deny_warnings || base.spec.deny_warnings)?;
     let ending = halted.map_or(ending, |(halt, _)| ending.merge(*halt));
     match failure {
         Some(failure) if ending != Ending::Invalid => return Err(failure),
@@ -179,33 +175,32 @@ pub(super) fn search(
 pub(super) fn validate(words: &[String]) -> Result<CaseDraft, Failure> {
     let parsed = Invocation::parse_words([&["tribunal".to_owned()], words].concat());
     match parsed.map_err(|error| Failure::Usage(error.to_string()))?.command {
-        Action::Hunt { args, flags } => Ok(Settings::new(&args, &flags)?.base.draft()),
+        Action::Hunt(args) => Ok(Settings::new(&args)?.base.draft()),
         _ => Err(Failure::Internal(format!("not a hunt: {}", shell::command(words)))),
     }
 }
 
 /// The settings before and after `--`.
-fn given_settings(args: &HuntArgs, flags: &HuntFlags) -> Result<PartialSpec, Failure> {
-    let pins = args.pins.clone();
-    let reads = pins.reads.map(|reads| format!("reads={reads}"));
+fn given_settings(args: &HuntArgs) -> Result<PartialSpec, Failure> {
+    let reads = args.reads.as_ref().map(|reads| format!("reads={reads}"));
     let own = PartialSpec {
         target: Some(args.target.clone()),
-        on: flags.on.clone(),
-        coverage: flags.coverage.then_some(true),
-        disk_model: flags.disk_model.map(Some),
+        on: args.on.as_ref().map(Selection::to_string),
+        coverage: args.coverage.then_some(true),
+        disk_model: args.disk_model.map(Some),
         bug: args.bug.clone().map(Some),
         seed: args.seed.map(Some),
-        workload: pins.workload,
-        nodes: pins.nodes,
-        services: pins.nodes.map(|_| Vec::new()),
-        clients: pins.clients,
-        rate: pins.rate.map(Some),
-        faults: pins.faults,
-        options: Some(pins.options.into_iter().chain(reads).collect()),
-        time: pins.run_time,
+        workload: args.workload.clone(),
+        nodes: args.nodes,
+        services: args.nodes.map(|_| Vec::new()),
+        clients: args.clients,
+        rate: args.rate.map(Some),
+        faults: args.faults.clone(),
+        options: Some(args.options.iter().cloned().chain(reads).collect()),
+        time: args.run_time,
         ..PartialSpec::default()
     };
-    let more = PartialSpec::parse(&flags.run_flags)?;
+    let more = PartialSpec::parse(&args.run_flags)?;
     // Version 0.1.0 accepted a seed and a length on both sides, and took the first.
     let may_repeat = ["options", "seed", "time"];
     match own.names().into_iter().find(|it| more.names().contains(it) && !may_repeat.contains(it)) {
@@ -264,10 +259,10 @@ fn as_hunt_flags(words: &[String]) -> Vec<String> {
 }
 
 impl Settings {
-    pub(super) fn new(args: &HuntArgs, flags: &HuntFlags) -> Result<Self, Failure> {
+    pub(super) fn new(args: &HuntArgs) -> Result<Self, Failure> {
         let refuse = |text: String| Err(Failure::Usage(text));
         let (system, given) =
-            (SystemUnderTest::find_unambiguous(&args.target)?, given_settings(args, flags)?);
+            (SystemUnderTest::find_unambiguous(&args.target)?, given_settings(args)?);
         let cases_max = args.seeds.map_or(u64::MAX, |cases| args.shard.share(cases));
         let is_calm = given.faults.as_ref().is_some_and(|faults| *faults == ["none"]);
         let least_ms = if is_calm { 1 } else { MIN_MAIN_PHASE_MS };
@@ -299,7 +294,7 @@ impl Settings {
         }
         let draft = CaseDraft::merge(system, common.clone())?;
         let base = draft.clone().resolve()?;
-        let strategy = strategies::create(flags.strategy.as_deref(), &draft, &base, &given)?;
+        let strategy = strategies::create(args.strategy.as_deref(), &draft, &base, &given)?;
 
         let mut ignored = [&["store", "progress", "json"], strategy.overridden_settings()].concat();
         ignored.extend(base.runs_in_memory().then_some("check_budget"));
@@ -307,21 +302,21 @@ impl Settings {
         let mode = format!("in the cases of a hunt with --on {}", base.environment);
         let warning = |name: &&str| format!("--{} has no effect {mode}", name.replace('_', "-"));
         let mut warnings: Vec<String> = ignored.iter().map(warning).collect();
-        if args.keep_going && flags.stop_on.is_some() {
+        if args.keep_going && args.stop_on.is_some() {
             warnings.push("--keep-going has no effect in a hunt with --stop-on".to_owned());
         }
-        if flags.corpus.is_some() && !strategy.keeps_corpus() {
+        if args.corpus.is_some() && !strategy.keeps_corpus() {
             return refuse("--corpus needs --strategy guided, or mixed for processes".into());
         }
-        if flags.known.is_some() && base.runs_in_memory() {
+        if args.known.is_some() && base.runs_in_memory() {
             return refuse("--known is not supported for a simulated bundled system".into());
         }
-        let known_path = flags.known.as_deref();
+        let known_path = args.known.as_deref();
         let absent_known_note = known_path.map_or(Ok(None), known_directory::note_if_absent)?;
         let mut known = read_known(known_path.filter(|_| absent_known_note.is_none()), system)?;
         known.retain(|entry| entry.test().is_empty());
         let stops_on_violation =
-            flags.stop_on.is_some() || base.runs_in_memory() && !args.keep_going;
+            args.stop_on.is_some() || base.runs_in_memory() && !args.keep_going;
         let checksum = system.configuration.map_or_default(SystemConfig::fingerprint);
         Ok(Self {
             given,

@@ -36,7 +36,6 @@ pub use verify::BISECT_ABORT;
 
 pub use run::run_with;
 
-use harness_case::backends::Selection;
 use harness_case::cli::invocation::{self, Action, SchemaFile};
 use harness_config::exit::{Ending, Failure, conclude};
 use harness_config::terminal::activity::Activity;
@@ -44,8 +43,7 @@ use harness_config::terminal::screen::say;
 use std::process::ExitCode;
 
 /// Does what was asked and says how it ended.
-pub fn dispatch(command: Action, environment: Option<Selection>) -> ExitCode {
-    let or_default = || environment.clone().unwrap_or_else(Selection::local);
+pub fn dispatch(command: Action) -> ExitCode {
     let _activity = activity_of(&command)
         .map(|text| Activity::begin(harness_config::terminal::Progress::Auto, text));
     match command {
@@ -57,28 +55,26 @@ pub fn dispatch(command: Action, environment: Option<Selection>) -> ExitCode {
         Action::Exec(flags) => exec::exec(*flags),
         Action::Up(flags) => exec::up(*flags),
         Action::Do(flags) => conclude(do_steps::do_steps(flags)),
-        Action::Init { args, flags } => conclude(init::init(&args, &flags)),
-        Action::Try { args, seed } => try_system::try_system(&args, seed, environment),
-        Action::Hunt { args, flags } => conclude(hunt::hunt(&args, &flags)),
-        Action::Suite { args, deny_warnings } => conclude(suite::suite(&args, deny_warnings)),
-        Action::Merge { args, deny_warnings, known } => {
-            conclude(merge::merge(&args, deny_warnings, known.as_deref()))
-        }
-        Action::Matrix(args) => conclude(matrix::matrix(&args, &or_default())),
-        Action::Replay { args, flags } => replay::replay(&args, environment, &flags),
-        Action::Shrink { args, has_budget } => conclude(shrink::shrink(&args, has_budget)),
+        Action::Init(args) => conclude(init::init(&args)),
+        Action::Try(args) => try_system::try_system(&args),
+        Action::Hunt(args) => conclude(hunt::hunt(&args)),
+        Action::Suite(args) => conclude(suite::suite(&args)),
+        Action::Merge(args) => conclude(merge::merge(&args)),
+        Action::Matrix(args) => conclude(matrix::matrix(&args)),
+        Action::Replay(args) => replay::replay(&args),
+        Action::Shrink(args) => conclude(shrink::shrink(&args)),
         Action::Verify(flags) => verify::verify(&flags),
         Action::Explain(flags) => conclude(explain::explain(&flags)),
-        Action::Check { args, functions } => conclude(harness_check::check(&args, &functions)),
+        Action::Check(args) => conclude(harness_check::check(&args)),
         Action::Report(args) => conclude(report::report(&args)),
         Action::Compare(args) => conclude(compare::compare(&args)),
         Action::Export(args) => conclude(export::export(&args)),
         Action::Serve(args) => conclude(serve::serve(&args)),
         Action::List(args) => conclude(list::list(&args)),
         Action::Show(args) => conclude(show::show(&args)),
-        Action::Doctor(args) => conclude(doctor::doctor(&args, &or_default())),
+        Action::Doctor(args) => conclude(doctor::doctor(&args)),
         Action::Inventory(args) => conclude(inventory::inventory(&args)),
-        Action::Heal { args, .. } => conclude(heal::heal(&args, environment.as_ref())),
+        Action::Heal(args) => conclude(heal::heal(&args)),
         Action::Schema { of: SchemaFile::Suite } => {
             conclude(print_json(&harness_case::suite::schema()))
         }
@@ -125,12 +121,12 @@ pub fn dispatch(command: Action, environment: Option<Selection>) -> ExitCode {
 /// What a command does that can take long, and reports no progress of its own.
 fn activity_of(command: &Action) -> Option<&'static str> {
     Some(match command {
-        Action::Check { .. } | Action::Show(_) => "reading and checking",
+        Action::Check(_) | Action::Show(_) => "reading and checking",
         Action::Report(_) => "writing the report",
         Action::Compare(_) => "comparing the runs",
-        Action::Merge { .. } => "merging the results",
+        Action::Merge(_) => "merging the results",
         Action::Inventory(_) => "inspecting the hosts",
-        Action::Heal { .. } => "looking for leftover faults",
+        Action::Heal(_) => "looking for leftover faults",
         _ => return None,
     })
 }

@@ -36,7 +36,8 @@ use targets_core::seed::Seed;
 use workloads::catalogue::that_fit;
 
 /// Makes the matrix.
-pub(super) fn matrix(args: &MatrixArgs, environment: &Selection) -> Result<Ending, Failure> {
+pub(super) fn matrix(args: &MatrixArgs) -> Result<Ending, Failure> {
+    let environment = &args.on;
     let subjects = subjects(args, environment)?;
     args.write.as_deref().map(read_page).transpose()?;
     let interrupts = Interrupts::for_command()?;

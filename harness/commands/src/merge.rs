@@ -19,11 +19,8 @@ use std::path::Path;
 const VALUES_MAX: usize = 5;
 
 /// Merges, and ends as one suite with all of these tests would have ended.
-pub(super) fn merge(
-    args: &MergeArgs,
-    deny_warnings: bool,
-    known: Option<&Path>,
-) -> Result<Ending, Failure> {
+pub(super) fn merge(args: &MergeArgs) -> Result<Ending, Failure> {
+    let known = args.known.as_deref();
     if args.folders.iter().any(|directory| !harness_search::merge::hunts_in(directory).is_empty()) {
         let merged = harness_search::merge::merge(
             &args.folders,
@@ -32,7 +29,7 @@ pub(super) fn merge(
             stored_hunt::read_journal,
         )?;
         say(&merged.text(&args.out));
-        return merged.conclude(deny_warnings);
+        return merged.conclude(args.deny_warnings);
     }
     if known.is_some() {
         return Err(Failure::Usage(
@@ -93,7 +90,7 @@ pub(super) fn merge(
         let _ = fs::remove_dir_all(out.join(test.directory()));
         merged.facts.tests.push(test);
     }
-    if deny_warnings {
+    if args.deny_warnings {
         merged.deny_warnings();
     }
     for test in merged.facts.tests.iter().filter(|test| test.outcome != Outcome::Passed) {

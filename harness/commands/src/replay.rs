@@ -9,7 +9,7 @@ use checkers_core::service::Record as _;
 use harness_case::TestCase;
 use harness_case::backends::Selection;
 use harness_case::cli::ReplayArgs;
-use harness_case::cli::invocation::ReplayFlags;
+
 use harness_config::PartialSpec;
 use harness_config::exit::{Ending, Failure, conclude};
 use harness_config::system_file::SystemUnderTest;
@@ -37,13 +37,9 @@ struct Original {
     stored: Option<(RunDir, RunRecord)>,
 }
 
-/// Plays a stored run, or the case of a hunt's seed, again: in `environment`, or where it was.
-pub(super) fn replay(
-    args: &ReplayArgs,
-    environment: Option<Selection>,
-    flags: &ReplayFlags,
-) -> ExitCode {
-    let original = match find(args).and_then(|found| found.moved(args, environment)) {
+/// Plays a stored run, or the case of a hunt's seed, again: as `--on` says, or where it was.
+pub(super) fn replay(args: &ReplayArgs) -> ExitCode {
+    let original = match find(args).and_then(|found| found.moved(args, args.on.clone())) {
         Ok(original) => original,
         Err(failure) => return conclude(Err(failure)),
     };
@@ -53,7 +49,7 @@ pub(super) fn replay(
         return conclude(Err(Failure::Usage(format!("--rounds: {hint}"))));
     }
     original.case.install_node_names();
-    let halt = match halt_of(flags, &original.case) {
+    let halt = match halt_of(args, &original.case) {
         Ok(halt) => halt,
         Err(failure) => return conclude(Err(failure)),
     };
@@ -67,8 +63,8 @@ pub(super) fn replay(
     replay_real(args, &original)
 }
 
-fn halt_of(flags: &ReplayFlags, case: &TestCase) -> Result<Option<Halt>, Failure> {
-    let Some(at) = flags.until else { return Ok(None) };
+fn halt_of(args: &ReplayArgs, case: &TestCase) -> Result<Option<Halt>, Failure> {
+    let Some(at) = args.until else { return Ok(None) };
     if !case.environment.is_simulated() || !case.system.target.system.is_a_program() {
         let hint = "only your own programs in the simulator can be stopped; see also --trace";
         return Err(Failure::Usage(format!("--until: {hint}")));
@@ -79,7 +75,7 @@ fn halt_of(flags: &ReplayFlags, case: &TestCase) -> Result<Option<Halt>, Failure
         let unknown = || format!("--debug {name}: the nodes are {}", names.join(", "));
         position.map(|at| NodeId(at as u8)).ok_or_else(|| Failure::Usage(unknown()))
     };
-    Ok(Some(Halt { at, debugged: flags.debug.as_ref().map(find).transpose()? }))
+    Ok(Some(Halt { at, debugged: args.debug.as_ref().map(find).transpose()? }))
 }
 
 impl Original {

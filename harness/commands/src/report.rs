@@ -65,9 +65,7 @@ fn of_a_file(args: &ReportArgs) -> Result<Ending, Failure> {
     let check_command = words.iter().map(|word| shell::quoted(word)).collect::<Vec<_>>().join(" ");
     let parsed =
         Invocation::parse_words(&words).map_err(|error| Failure::Usage(error.to_string()))?;
-    let Action::Check { args: check, .. } = parsed.command else {
-        unreachable!("the words say check")
-    };
+    let Action::Check(check) = parsed.command else { unreachable!("the words say check") };
     let Checked { history, judgements, notes } = harness_check::one(&check)?;
     let name = file.file_name().unwrap_or_default().to_string_lossy().into_owned();
     let facts = RunFacts {

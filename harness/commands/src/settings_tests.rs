@@ -108,10 +108,10 @@ fn cases_of(
 
 fn hunted_cases(words: &[String], name: &str) -> Result<Vec<TestCase>, Failure> {
     let line = ["tribunal", "hunt"].into_iter().chain(words.iter().map(String::as_str));
-    let Action::Hunt { args, flags } = Invocation::parse_words(line).unwrap().command else {
+    let Action::Hunt(args) = Invocation::parse_words(line).unwrap().command else {
         panic!("{words:?}")
     };
-    let hunt = Settings::new(&args, &flags)?;
+    let hunt = Settings::new(&args)?;
     if let Some(warning) = hunt.warnings.first() {
         assert!(warning.contains("a hunt with --on"), "{warning}");
         return Err(Failure::Usage(warning.clone()));

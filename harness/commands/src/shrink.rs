@@ -29,14 +29,14 @@ use nemesis::plan::PlannedFault;
 use std::time::Instant;
 
 /// Shrinks.
-pub(super) fn shrink(args: &ShrinkArgs, has_budget: bool) -> Result<Ending, Failure> {
-    if args.budget.is_zero() {
+pub(super) fn shrink(args: &ShrinkArgs) -> Result<Ending, Failure> {
+    if args.budget.is_some_and(|it| it.is_zero()) {
         return Err(Failure::Usage("--budget 0s is too short: use at least 1s".into()));
     }
     let (run, store) = (RunDir::find(&args.store.store, &args.run)?, &args.store.store);
     worth_it(&run, &run.record()?)?;
     let (record, mut case) = replay::stored(&run)?;
-    let time = if has_budget || case.runs_in_memory() { args.budget } else { default_time(&case) };
+    let time = args.budget.unwrap_or_else(|| default_time(&case));
     let budget = args.runs.map_or(ShrinkBudget::within(time), ShrinkBudget::runs);
     let interrupts = Interrupts::for_command()?;
     let cancelled = || interrupts.interrupted();

@@ -9,8 +9,6 @@ const MAY_KNOW: &[&str] =
 
 /// What code says when it branches on an environment, or asks the released table of places.
 const BRANCHES: &[&str] = &[
-    "On::Docker",
-    "On::Ssh",
     "Fabric::Containers",
     "Fabric::Services",
     "Fabric::Hosts",

@@ -307,7 +307,7 @@ impl SystemConfig {
     fn literal_secrets(&self) -> Vec<String> {
         let mut found = self.description.whole_client().literal_secrets();
         let of_leader = self.description.leader.iter().flat_map(|probe| &probe.client);
-        found.extend(of_leader.flat_map(|client| client.literal_secrets()));
+        found.extend(of_leader.flat_map(targets_clients::drivers::ClientConfig::literal_secrets));
         found
     }
 

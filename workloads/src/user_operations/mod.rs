@@ -181,7 +181,7 @@ impl UserOperations {
                 continue;
             }
             for key in [None].into_iter().chain(op.key.map(Some)) {
-                let values = self.saved.entry((name.clone(), key)).or_default();
+                let values = self.saved.entry((name.to_owned(), key)).or_default();
                 values.insert(0, part.clone());
                 values.truncate(SAVED_MAX);
             }

@@ -1,56 +1,20 @@
-//! The flag `--on`: its parser, and the value that the public argument structs hold.
+//! The parser of the flag `--on`.
 
 use super::{Selection, SelectionError, all_backends};
+use clap::Arg;
 use clap::builder::{PossibleValue, PossibleValuesParser, TypedValueParser};
 use clap::error::ErrorKind;
-use clap::{Arg, ValueEnum};
+use std::any::TypeId;
 use std::ffi::OsStr;
 
-/// Where nodes live.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-pub enum On {
-    /// Local processes in network namespaces
-    Local,
-    /// Containers on the local Docker engine, one per node
-    Docker,
-    /// Deterministic simulation in virtual time: fast, and reproducible from the seed
-    Sim,
-    /// Processes on remote hosts: ssh:HOST,HOST,... (names from ~/.ssh/config) or
-    /// ssh:INVENTORY.toml
-    Ssh,
-}
-
-impl On {
-    /// The word on the command line.
-    pub fn as_str(self) -> &'static str {
-        match self {
-            Self::Local => "local",
-            Self::Docker => "docker",
-            Self::Sim => "sim",
-            Self::Ssh => "ssh",
-        }
-    }
-
-    /// A backend that has no variant counts as `Sim` or `Local`, by whether it is simulated.
-    pub(crate) fn closest_to(selection: &Selection) -> Self {
-        let otherwise = if selection.is_simulated() { Self::Sim } else { Self::Local };
-        Self::from_str(selection.backend.name(), false).unwrap_or(otherwise)
-    }
-
-    #[doc(hidden)]
-    pub fn selection(self) -> Selection {
-        self.as_str().parse().expect("every variant has a backend")
-    }
-}
-
-/// Lets the command's `--on` take every backend, whether its field is an [`On`] or a string.
+/// Lets the command's `--on` take every backend, whether its field is a [`Selection`] or a string.
 pub(crate) fn with_all_backends(command: clap::Command) -> clap::Command {
     let command = command.mut_args(with_argument_forms);
     command.mut_args(|flag| match flag.get_id() == "on" {
-        true if flag.get_possible_values().is_empty() => {
+        true if flag.get_value_parser().type_id() == TypeId::of::<String>() => {
             flag.value_parser(EnvironmentParser.map(|it| it.to_string()))
         }
-        true => flag.value_parser(EnvironmentParser.map(|it| On::closest_to(&it))),
+        true => flag.value_parser(EnvironmentParser),
         false => flag,
     })
 }

@@ -79,6 +79,8 @@ pub struct CheckArgs {
     /// Print one JSON document instead of tables
     #[arg(long)]
     pub json: bool,
+    #[command(flatten)]
+    pub functions: super::functions::FunctionArgs,
 }
 
 /// What is asked of transactions and of the invariants of workloads, under elle-cli's names.

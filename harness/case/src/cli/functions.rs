@@ -2,7 +2,6 @@
 
 use clap::{Args, ValueEnum};
 
-/// They stand beside the released `CheckArgs`, which cannot grow.
 #[derive(Clone, Debug, Default, Args)]
 #[command(next_help_heading = "Functions and fields")]
 pub struct FunctionArgs {

@@ -1,8 +1,8 @@
 //! The command line of `tribunal hunt` and `tribunal matrix`.
 
-use crate::backends::on::On;
+use crate::backends::Selection;
 use crate::cli::examples;
-use clap::{Arg, ArgAction, ArgMatches, Args, Command};
+use clap::{Arg, ArgAction, ArgMatches, Args, Command, FromArgMatches};
 use harness_config::PartialSpec;
 use harness_config::shard::Shard;
 use harness_config::terminal::Progress;
@@ -53,19 +53,10 @@ pub struct HuntArgs {
     /// How to show progress on standard error
     #[arg(long, value_enum, default_value_t = Progress::Auto)]
     pub progress: Progress,
-    #[command(flatten)]
-    #[expect(missing_docs, reason = "clap shows PinArgs")]
-    pub pins: PinArgs,
-    #[command(flatten, next_help_heading = None)]
-    #[expect(missing_docs, reason = "clap shows StoreArgs")]
-    pub store: StoreArgs,
-}
 
-#[derive(Debug, Default, Args)]
-pub struct HuntFlags {
     /// Environment of the nodes [default: sim for a bundled system, otherwise as for `run`]
     #[arg(long, value_name = "ENVIRONMENT")]
-    pub on: Option<String>,
+    pub on: Option<Selection>,
     /// Stop at the first violation, without minimizing it
     #[arg(long, value_enum, value_name = "CONDITION")]
     pub stop_on: Option<StopOn>,
@@ -92,8 +83,52 @@ pub struct HuntFlags {
     /// Flags of `run` for every case; they also work without `--`
     #[arg(value_name = "RUN FLAGS", last = true)]
     pub run_flags: Vec<String>,
+    /// Workload to run (tribunal list workloads) [default: chosen for each case]
+    #[arg(short, long)]
+    #[arg(help_heading = FIXED)]
+    pub workload: Option<String>,
+    /// Number of nodes
+    #[arg(long, value_parser = clap::value_parser!(u8).range(1..=i64::from(checkers_core::CLUSTER_NODES_MAX)), alias = "node-count")]
+    #[arg(help_heading = FIXED)]
+    pub nodes: Option<u8>,
+    /// Total number of concurrent clients
+    #[arg(long, value_parser = clients, alias = "concurrency")]
+    #[arg(help_heading = FIXED)]
+    pub clients: Option<u32>,
+    /// Target operations per second across all clients
+    #[arg(long, value_parser = clap::value_parser!(u32).range(1..))]
+    #[arg(help_heading = FIXED)]
+    pub rate: Option<u32>,
+    /// Comma-separated faults or fault groups to inject, or "none" (tribunal list faults)
+    #[arg(short, long, value_delimiter = ',', alias = "nemesis", allow_hyphen_values = true)]
+    #[arg(help_heading = FIXED)]
+    pub faults: Option<Vec<String>>,
+    /// How the target serves reads; shorthand for --set reads=...
+    #[arg(long, value_name = "index|lease")]
+    #[arg(help_heading = FIXED)]
+    pub reads: Option<String>,
+    /// Set a target option; may be repeated (tribunal show TARGET)
+    #[arg(long = "set", value_name = "NAME=VALUE")]
+    #[arg(help_heading = FIXED)]
+    pub options: Vec<String>,
+    /// Duration of the workload and fault injection in each case
+    #[arg(long, value_parser = duration, value_name = "DURATION", alias = "time-limit")]
+    #[arg(help_heading = FIXED)]
+    pub run_time: Option<Duration>,
+    #[command(flatten)]
+    #[expect(missing_docs, reason = "clap shows StoreArgs")]
+    pub store: StoreArgs,
 }
 
+/// The values of a command line without flags.
+impl Default for HuntArgs {
+    fn default() -> Self {
+        let matches = Self::augment_args(Command::new("hunt")).get_matches_from(["hunt"]);
+        Self::from_arg_matches(&matches).expect("every flag is optional")
+    }
+}
+
+const FIXED: &str = "Fixed parameters (the same in every case)";
 const FLAGS_OF_RUN: &str = "Other flags of `run` (the same in every case)";
 
 /// Adds those that a hunt does not define itself. They are validated like the flags after `--`.
@@ -121,36 +156,6 @@ pub(super) fn given_flags_of_run(hunt: &Command, matches: &ArgMatches) -> Vec<St
     flags.flat_map(words_of).collect()
 }
 
-/// What is the same in every case of a hunt, instead of being drawn.
-#[derive(Clone, Debug, Default, Args)]
-#[command(next_help_heading = "Fixed parameters (the same in every case)")]
-pub struct PinArgs {
-    /// Workload to run (tribunal list workloads) [default: chosen for each case]
-    #[arg(short, long)]
-    pub workload: Option<String>,
-    /// Number of nodes
-    #[arg(long, value_parser = clap::value_parser!(u8).range(1..=i64::from(checkers_core::CLUSTER_NODES_MAX)), alias = "node-count")]
-    pub nodes: Option<u8>,
-    /// Total number of concurrent clients
-    #[arg(long, value_parser = clients, alias = "concurrency")]
-    pub clients: Option<u32>,
-    /// Target operations per second across all clients
-    #[arg(long, value_parser = clap::value_parser!(u32).range(1..))]
-    pub rate: Option<u32>,
-    /// Comma-separated faults or fault groups to inject, or "none" (tribunal list faults)
-    #[arg(short, long, value_delimiter = ',', alias = "nemesis", allow_hyphen_values = true)]
-    pub faults: Option<Vec<String>>,
-    /// How the target serves reads; shorthand for --set reads=...
-    #[arg(long, value_name = "index|lease")]
-    pub reads: Option<String>,
-    /// Set a target option; may be repeated (tribunal show TARGET)
-    #[arg(long = "set", value_name = "NAME=VALUE")]
-    pub options: Vec<String>,
-    /// Duration of the workload and fault injection in each case
-    #[arg(long, value_parser = duration, value_name = "DURATION", alias = "time-limit")]
-    pub run_time: Option<Duration>,
-}
-
 /// `tribunal matrix`.
 #[derive(Clone, Debug, Args)]
 pub struct MatrixArgs {
@@ -158,8 +163,8 @@ pub struct MatrixArgs {
     pub target: Option<String>,
     /// Environment: sim hunts for each bug; the others run each bug's `exposed_by` flags on real
     /// processes
-    #[arg(long, value_enum, default_value_t = On::Sim, value_name = "ENVIRONMENT")]
-    pub on: On,
+    #[arg(long, default_value = "sim", value_name = "ENVIRONMENT")]
+    pub on: Selection,
     /// Comma-separated planted bugs to measure [default: all]
     #[arg(long, value_delimiter = ',')]
     pub bug: Vec<String>,

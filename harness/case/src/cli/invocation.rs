@@ -1,13 +1,10 @@
-//! The commands of the program, and its parser. A public argument struct cannot grow, so newer
-//! flags stand beside it in its command.
+//! The commands of the program, and its parser.
 
 use super::exec::{DoFlags, ExecFlags, UpFlags};
 use super::explain::ExplainFlags;
-use super::functions::FunctionArgs;
-use super::hunt::HuntFlags;
-use super::init_client::{self, InitClient};
+
 use super::verify::VerifyFlags;
-use crate::backends::Selection;
+
 use crate::backends::on::with_all_backends;
 use crate::cli::check::CheckArgs;
 use crate::cli::hunt::{HuntArgs, MatrixArgs};
@@ -16,16 +13,15 @@ use crate::cli::{
     MemberArgs, MergeArgs, ReplayArgs, ReportArgs, ServeArgs, ShowArgs, ShrinkArgs, StoreArgs,
     SuiteArgs, TryArgs, examples,
 };
-use clap::parser::ValueSource;
+
 use clap::{Args, CommandFactory, FromArgMatches, Parser, Subcommand, ValueEnum};
 use harness_config::terminal::Progress;
 use harness_config::terminal::colour::Color;
 use harness_config::terminal::preferences::{PROGRESS_VARIABLE, Preferences, VERBOSE_VARIABLE};
-use harness_config::values::duration;
+
 use harness_config::{PartialSpec, jepsen_values};
 use std::ffi::OsString;
 use std::path::PathBuf;
-use std::time::Duration;
 
 /// Tests distributed systems: runs them under fault injection, records the history of client
 /// operations, and checks it against a consistency model
@@ -44,9 +40,6 @@ pub struct Invocation {
     /// When to use colored output
     #[arg(long, global = true, value_enum, default_value_t, value_name = "WHEN")]
     pub color: Color,
-    /// The value of `--on`, or its default; nothing if the command has neither.
-    #[arg(skip)]
-    pub environment: Option<Selection>,
     #[arg(skip)]
     pub preferences: Preferences,
 }
@@ -63,64 +56,23 @@ pub enum Action {
     /// Under `up` or `exec`: take a scenario step, and wait until it has taken effect
     Do(DoFlags),
     /// Create a system file (tribunal.toml) for your own system
-    Init {
-        #[command(flatten)]
-        args: InitArgs,
-        #[command(flatten)]
-        flags: InitFlags,
-    },
+    Init(Box<InitArgs>),
     /// Smoke-test a system file: start the nodes, send a few requests, and report problems
-    Try {
-        #[command(flatten)]
-        args: TryArgs,
-        /// Random seed of the simulated runs [default: random]
-        #[arg(long)]
-        seed: Option<u64>,
-    },
+    Try(TryArgs),
     /// Search for violations by running many random cases, in simulation or on real nodes
-    Hunt {
-        #[command(flatten)]
-        args: Box<HuntArgs>,
-        #[command(flatten)]
-        flags: HuntFlags,
-    },
+    Hunt(Box<HuntArgs>),
     /// Measure how quickly each planted bug is found (the detection matrix)
     Matrix(Box<MatrixArgs>),
     /// Run a test suite and write reports for CI
-    Suite {
-        #[command(flatten)]
-        args: SuiteArgs,
-        /// Fail tests that have warnings, such as dropped or shortened faults
-        #[arg(long)]
-        deny_warnings: bool,
-    },
+    Suite(SuiteArgs),
     /// Merge the results of a sharded suite or hunt
-    Merge {
-        #[command(flatten)]
-        args: MergeArgs,
-        /// Known findings of the hunts [default: those that they were given]
-        #[arg(long, value_name = "FILE")]
-        known: Option<PathBuf>,
-        /// Fail tests that have warnings, such as dropped or shortened faults
-        #[arg(long)]
-        deny_warnings: bool,
-    },
+    Merge(MergeArgs),
     /// Repeat a finding often enough to tell whether it is fixed
     Verify(VerifyFlags),
     /// Replay a run; a simulated run is reproduced byte for byte
-    Replay {
-        #[command(flatten)]
-        args: ReplayArgs,
-        #[command(flatten)]
-        flags: ReplayFlags,
-    },
+    Replay(ReplayArgs),
     /// Minimize a failing run to fewer faults and operations
-    Shrink {
-        #[command(flatten)]
-        args: ShrinkArgs,
-        #[arg(skip)]
-        has_budget: bool,
-    },
+    Shrink(ShrinkArgs),
     /// Find the moments at which a simulated failure became inevitable
     Explain(ExplainFlags),
     /// Print the faults of a stored run as a scenario that you can edit and rerun
@@ -132,12 +84,7 @@ pub enum Action {
         store: StoreArgs,
     },
     /// Check a history file or a stored run against a consistency model
-    Check {
-        #[command(flatten)]
-        args: CheckArgs,
-        #[command(flatten)]
-        functions: Box<FunctionArgs>,
-    },
+    Check(Box<CheckArgs>),
     /// Generate the HTML report of a stored run or a history file
     Report(ReportArgs),
     /// Compare two stored runs: verdicts, latency, throughput and recovery
@@ -155,20 +102,7 @@ pub enum Action {
     /// Check whether SSH hosts are ready for a run
     Inventory(InventoryArgs),
     /// Clean up faults and processes left behind by a crashed run
-    Heal {
-        #[command(flatten)]
-        args: HealArgs,
-        /// Ask these hosts or this namespace what is left, which needs no stored run
-        ///
-        /// For example ssh:INVENTORY.toml or k8s:CONTEXT/NAMESPACE
-        #[arg(
-            long,
-            value_name = "ENVIRONMENT",
-            conflicts_with = "run",
-            hide_possible_values = true
-        )]
-        on: Option<String>,
-    },
+    Heal(HealArgs),
     /// Print the JSON Schema of a configuration file, for editors
     Schema {
         /// The kind of file
@@ -247,55 +181,6 @@ pub struct RunFlags {
     pub script: Option<PathBuf>,
 }
 
-#[derive(Debug, Default, Args)]
-pub struct InitFlags {
-    /// Start from the files with which Tribunal tests this server; without a name, list them
-    #[arg(long, value_name = "SERVER", conflicts_with_all = ["start", "port", "nodes", "client", "service", "compose"])]
-    pub like: Option<Option<String>>,
-
-    /// Write the operations of this OpenAPI file, or of the server at this `redis://` address
-    #[arg(long, value_name = "SOURCE", conflicts_with_all = ["like", "queue", "client", "service", "compose"])]
-    pub api: Option<String>,
-
-    /// Describe a message queue, which claims to deliver at least once
-    #[arg(long, conflicts_with_all = ["like", "service", "compose"])]
-    pub queue: bool,
-
-    /// Describe a service with a database, whose requests are retried and have side effects
-    #[arg(long)]
-    pub service: bool,
-
-    /// The same, with a role for each service of this Compose file
-    #[arg(long, value_name = "FILE", conflicts_with_all = ["start", "nodes"])]
-    pub compose: Option<PathBuf>,
-
-    /// The Compose service that gets the requests [default: guessed]
-    #[arg(long, value_name = "SERVICE", requires = "compose")]
-    pub entry: Option<String>,
-
-    /// The Compose service on which effects are listed [default: guessed]
-    #[arg(long, value_name = "SERVICE", requires = "compose")]
-    pub database: Option<String>,
-
-    /// The Compose services that get faults, separated by commas [default: guessed]
-    #[arg(long, value_name = "SERVICES", value_delimiter = ',', requires = "compose")]
-    pub roles: Vec<String>,
-
-    /// The value of `--client`, if it was given.
-    #[arg(skip)]
-    pub client: Option<InitClient>,
-}
-
-#[derive(Debug, Default, Args)]
-pub struct ReplayFlags {
-    /// For simulated programs: stop at this time of the run, and keep the nodes' files
-    #[arg(long, value_name = "TIME", value_parser = duration)]
-    pub until: Option<Duration>,
-    /// With --until: leave this node stopped, so that a debugger can attach
-    #[arg(long, value_name = "NODE", requires = "until")]
-    pub debug: Option<String>,
-}
-
 impl Invocation {
     /// `words` begin with the name of the program.
     pub fn parse_words(
@@ -313,25 +198,17 @@ impl Invocation {
         }
         if let Some(command) = parse_check(&words) {
             let preferences = Preferences { is_verbose: false, progress: preferred_progress()? };
-            return Ok(Self { command, color: Color::default(), environment: None, preferences });
+            return Ok(Self { command, color: Color::default(), preferences });
         }
         let mut parser = parser();
         let matches = parser.try_get_matches_from_mut(words)?;
         let mut parsed = Self::from_arg_matches(&matches).map_err(|it| it.format(&mut parser))?;
         let (_, flags) = matches.subcommand().expect("a command is required");
-        let on = flags.try_get_raw("on").ok().flatten().and_then(Iterator::last);
-        parsed.environment = on.and_then(|on| on.to_str()?.parse().ok());
         parsed.preferences = Preferences {
             is_verbose: matches!(flags.try_get_one("verbose"), Ok(Some(&true))),
             progress: preferred_progress()?,
         };
-        if let Action::Shrink { has_budget, .. } = &mut parsed.command {
-            *has_budget = flags.value_source("budget") == Some(ValueSource::CommandLine);
-        }
-        if let Action::Init { flags: init, .. } = &mut parsed.command {
-            init.client = init_client::given(flags);
-        }
-        if let Action::Hunt { flags: hunt, .. } = &mut parsed.command {
+        if let Action::Hunt(hunt) = &mut parsed.command {
             let command = parser.find_subcommand("hunt").expect("it has been parsed");
             hunt.run_flags.splice(..0, super::hunt::given_flags_of_run(command, flags));
         }
@@ -343,10 +220,9 @@ impl Invocation {
 /// errors are left to it.
 fn parse_check(words: &[OsString]) -> Option<Action> {
     words.get(1).filter(|it| *it == "check")?;
-    let parser = FunctionArgs::augment_args(CheckArgs::augment_args(clap::Command::new("check")));
+    let parser = CheckArgs::augment_args(clap::Command::new("check"));
     let flags = parser.try_get_matches_from(&words[1..]).ok()?;
-    let args = CheckArgs::from_arg_matches(&flags).ok()?;
-    Some(Action::Check { args, functions: FunctionArgs::from_arg_matches(&flags).ok()?.into() })
+    Some(Action::Check(CheckArgs::from_arg_matches(&flags).ok()?.into()))
 }
 
 fn preferred_progress() -> Result<Option<Progress>, clap::Error> {
@@ -385,7 +261,6 @@ fn with_verbose_flag(command: clap::Command) -> clap::Command {
 pub fn parser() -> clap::Command {
     super::overview::with_grouped_commands(Invocation::command())
         .mut_subcommands(with_all_backends)
-        .mut_subcommand("init", init_client::with_all_clients)
         .mut_subcommand("exec", super::exec::adjust_flags)
         .mut_subcommand("up", super::exec::adjust_flags_of_up)
         .mut_subcommand("hunt", super::hunt::with_flags_of_run)
@@ -412,8 +287,8 @@ mod tests {
         parser().debug_assert();
         for command in ["run raft", "try", "replay latest", "doctor", "matrix", "heal"] {
             let words = format!("tribunal {command} --on ssh:a,b");
-            let environment = Invocation::parse_words(words.split(' ')).unwrap().environment;
-            assert_eq!(environment.unwrap().to_string(), "ssh:a,b", "{command}");
+            let parsed = Invocation::parse_words(words.split(' ')).unwrap().command;
+            assert!(format!("{parsed:?}").contains("ssh:a,b"), "{parsed:?}");
             let help = Invocation::parse_words(words.split(' ').chain(["-h"])).unwrap_err();
             assert!(help.to_string().contains("ssh:INVENTORY"), "{help}");
         }
@@ -424,9 +299,9 @@ mod tests {
         let words =
             "t hunt --check all=false --cases 3 --keep-data --check majority=true -- --keys 2";
         let parsed = Invocation::parse_words(words.split(' ')).unwrap().command;
-        let super::Action::Hunt { args, flags } = parsed else { panic!("{parsed:?}") };
+        let super::Action::Hunt(args) = parsed else { panic!("{parsed:?}") };
         assert_eq!(args.seeds, Some(3));
-        let mut given = flags.run_flags;
+        let mut given = args.run_flags;
         given.sort();
         assert_eq!(given.join(" "), "--check=all=false --check=majority=true --keep-data --keys 2");
     }

@@ -6,16 +6,16 @@ pub mod exec;
 pub mod explain;
 pub mod functions;
 pub mod hunt;
-pub mod init_client;
+
 pub mod invocation;
 mod overview;
 pub mod system_schema;
 pub mod verify;
 
-pub use crate::backends::on::On;
 pub use harness_config::terminal::Progress;
 pub use harness_config::values::{Fabric, StopOn, StoreArgs};
 
+use crate::backends::Selection;
 use clap::{Args, ValueEnum};
 use harness_config::shard::Shard;
 use harness_config::values::duration;
@@ -24,13 +24,19 @@ use std::net::IpAddr;
 use std::path::PathBuf;
 use std::time::Duration;
 
-/// How clients ask a system of somebody's own.
+/// A value of `init --client`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-pub enum Asked {
+pub enum InitClient {
     /// HTTP requests, defined in the system file
     Http,
     /// Your own client program, which exchanges one JSON line per operation
     Program,
+    Postgres,
+    Mysql,
+    Redis,
+    Etcd,
+    S3,
+    Zookeeper,
 }
 
 /// `tribunal init`.
@@ -49,12 +55,36 @@ pub struct InitArgs {
     /// Number of nodes
     #[arg(long)]
     pub nodes: Option<String>,
-    /// Type of client
-    #[arg(long, value_enum, default_value_t = Asked::Http)]
-    pub client: Asked,
+    /// Type of client [default: http, or what a Compose file suggests]
+    #[arg(long, value_enum)]
+    pub client: Option<InitClient>,
     /// Output file
     #[arg(short, long, default_value = "tribunal.toml", value_name = "FILE")]
     pub output: PathBuf,
+    /// Start from the files with which Tribunal tests this server; without a name, list them
+    #[arg(long, value_name = "SERVER", conflicts_with_all = ["start", "port", "nodes", "client", "service", "compose"])]
+    pub like: Option<Option<String>>,
+    /// Write the operations of this OpenAPI file, or of the server at this `redis://` address
+    #[arg(long, value_name = "SOURCE", conflicts_with_all = ["like", "queue", "client", "service", "compose"])]
+    pub api: Option<String>,
+    /// Describe a message queue, which claims to deliver at least once
+    #[arg(long, conflicts_with_all = ["like", "service", "compose"])]
+    pub queue: bool,
+    /// Describe a service with a database, whose requests are retried and have side effects
+    #[arg(long)]
+    pub service: bool,
+    /// The same, with a role for each service of this Compose file
+    #[arg(long, value_name = "FILE", conflicts_with_all = ["start", "nodes"])]
+    pub compose: Option<PathBuf>,
+    /// The Compose service that gets the requests [default: guessed]
+    #[arg(long, value_name = "SERVICE", requires = "compose")]
+    pub entry: Option<String>,
+    /// The Compose service on which effects are listed [default: guessed]
+    #[arg(long, value_name = "SERVICE", requires = "compose")]
+    pub database: Option<String>,
+    /// The Compose services that get faults, separated by commas [default: guessed]
+    #[arg(long, value_name = "SERVICES", value_delimiter = ',', requires = "compose")]
+    pub roles: Vec<String>,
 }
 
 /// `tribunal try`.
@@ -66,7 +96,10 @@ pub struct TryArgs {
     pub file: PathBuf,
     /// Environment of the nodes [default: `on` in the file's [test] table, or local]
     #[arg(long, value_name = "ENVIRONMENT")]
-    pub on: Option<On>,
+    pub on: Option<Selection>,
+    /// Random seed of the simulated runs [default: random]
+    #[arg(long)]
+    pub seed: Option<u64>,
 }
 
 /// `tribunal suite`.
@@ -98,6 +131,9 @@ pub struct SuiteArgs {
     /// Run only the tests that did not pass in the --out directory, and keep the other results
     #[arg(long)]
     pub rerun_failed: bool,
+    /// Fail tests that have warnings, such as dropped or shortened faults
+    #[arg(long)]
+    pub deny_warnings: bool,
 }
 
 /// `tribunal merge`.
@@ -109,6 +145,12 @@ pub struct MergeArgs {
     /// Output directory for the merged results
     #[arg(short, long, default_value = "suite-results", value_name = "DIR")]
     pub out: PathBuf,
+    /// Known findings of the hunts [default: those that they were given]
+    #[arg(long, value_name = "FILE")]
+    pub known: Option<PathBuf>,
+    /// Fail tests that have warnings, such as dropped or shortened faults
+    #[arg(long)]
+    pub deny_warnings: bool,
 }
 
 /// `tribunal member`.
@@ -142,8 +184,8 @@ pub struct ReplayArgs {
     pub run: String,
     /// Environment for the replay [default: the original one]. On real processes, only the schedule
     /// of operations and faults is reproduced
-    #[arg(long, value_enum, value_name = "ENVIRONMENT")]
-    pub on: Option<On>,
+    #[arg(long, value_name = "ENVIRONMENT")]
+    pub on: Option<Selection>,
     /// On real processes, repeat the schedule this many times in one run
     #[arg(long, default_value_t = 1, value_parser = clap::value_parser!(u32).range(1..=1000))]
     pub rounds: u32,
@@ -157,6 +199,12 @@ pub struct ReplayArgs {
     /// Enable this planted bug
     #[arg(long)]
     pub bug: Option<String>,
+    /// For simulated programs: stop at this time of the run, and keep the nodes' files
+    #[arg(long, value_name = "TIME", value_parser = duration)]
+    pub until: Option<Duration>,
+    /// With --until: leave this node stopped, so that a debugger can attach
+    #[arg(long, value_name = "NODE", requires = "until")]
+    pub debug: Option<String>,
     #[command(flatten)]
     #[expect(missing_docs, reason = "clap shows StoreArgs")]
     pub store: StoreArgs,
@@ -169,9 +217,9 @@ pub struct ShrinkArgs {
     /// An invalid stored run: a name, a path, or "latest"
     #[arg(default_value = "latest")]
     pub run: String,
-    /// Time limit for shrinking; the default on real nodes is 10m
-    #[arg(long, default_value = "60s", value_parser = duration, value_name = "DURATION")]
-    pub budget: Duration,
+    /// Time limit for shrinking [default: 60s; 10m on real nodes]
+    #[arg(long, value_parser = duration, value_name = "DURATION")]
+    pub budget: Option<Duration>,
     /// Try this many runs with no time limit, so that the result is the same on every machine
     #[arg(long, value_parser = clap::value_parser!(u64).range(1..), conflicts_with = "budget")]
     pub runs: Option<u64>,
@@ -299,8 +347,8 @@ pub struct ShowArgs {
 #[derive(Debug, Args)]
 pub struct DoctorArgs {
     /// Environment to check
-    #[arg(long, value_enum, default_value_t = On::Local, value_name = "ENVIRONMENT")]
-    pub on: On,
+    #[arg(long, default_value = "local", value_name = "ENVIRONMENT")]
+    pub on: Selection,
     /// Check that the programs required by this suite are installed, and show how to install them
     #[arg(long, value_name = "FILE", conflicts_with = "on")]
     pub suite: Option<PathBuf>,
@@ -325,6 +373,11 @@ pub struct HealArgs {
     /// List leftovers without removing them
     #[arg(long)]
     pub check: bool,
+    /// Ask these hosts or this namespace what is left, which needs no stored run
+    ///
+    /// For example ssh:INVENTORY.toml or k8s:CONTEXT/NAMESPACE
+    #[arg(long, value_name = "ENVIRONMENT", conflicts_with = "run", hide_possible_values = true)]
+    pub on: Option<Selection>,
     #[command(flatten)]
     #[expect(missing_docs, reason = "clap shows StoreArgs")]
     pub store: StoreArgs,

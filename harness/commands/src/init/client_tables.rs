@@ -1,6 +1,6 @@
 //! The `[client]` that `tribunal init` writes for a store or a queue without a built-in client.
 
-use harness_case::cli::Asked;
+use harness_case::cli::InitClient;
 
 /// A broker with competing consumers delivers again, and out of order, by design.
 pub(super) const QUEUE_CLAIM: &str = "
@@ -8,12 +8,12 @@ pub(super) const QUEUE_CLAIM: &str = "
 claims = \"at-least-once\"
 ";
 
-pub(super) fn template(client: Asked, is_queue: bool, port: &str) -> String {
+pub(super) fn template(client: Option<InitClient>, is_queue: bool, port: &str) -> String {
     let template = match (client, is_queue) {
-        (Asked::Http, false) => HTTP,
-        (Asked::Http, true) => HTTP_QUEUE,
-        (Asked::Program, false) => PROGRAM,
-        (Asked::Program, true) => PROGRAM_QUEUE,
+        (Some(InitClient::Program), false) => PROGRAM,
+        (Some(InitClient::Program), true) => PROGRAM_QUEUE,
+        (_, false) => HTTP,
+        (_, true) => HTTP_QUEUE,
     };
     template.replace("8080", port)
 }

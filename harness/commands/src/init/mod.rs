@@ -7,7 +7,6 @@ mod like;
 mod service;
 
 use harness_case::cli::InitArgs;
-use harness_case::cli::invocation::InitFlags;
 use harness_config::exit::{Ending, Failure};
 use harness_config::terminal::screen::{listing, say};
 use harness_config::terminal::shell;
@@ -17,41 +16,41 @@ use std::path::{Path, PathBuf};
 use targets_system_file::{SystemConfig, SystemFile};
 
 /// Asks for what no flag says, and writes the file. An old one is never replaced.
-pub(super) fn init(args: &InitArgs, flags: &InitFlags) -> Result<Ending, Failure> {
-    if flags.like == Some(None) {
+pub(super) fn init(args: &InitArgs) -> Result<Ending, Failure> {
+    if args.like == Some(None) {
         say(&listing(["--like", "package", "configuration"], &like::list()));
         return Ok(Ending::Valid);
     }
     if args.output.exists() {
         return Err(taken(&args.output));
     }
-    let is_built_in = flags.client.and_then(compose::usual_port).is_some();
-    if flags.queue && is_built_in {
+    let is_built_in = args.client.and_then(compose::usual_port).is_some();
+    if args.queue && is_built_in {
         return Err(Failure::Usage("--queue takes --client http or --client program".into()));
     }
-    if flags.service && is_built_in {
+    if args.service && is_built_in {
         return Err(Failure::Usage("--service needs --client http or --client program".to_owned()));
     }
     let is_service = || {
         Ok::<_, Failure>(
-            flags.service
+            args.service
                 || args.start.is_none()
                     && answered("A database, or a service on top of one?", None, "database")?
                         .contains("service"),
         )
     };
     let mut helpers = Vec::new();
-    let text = match &flags.compose {
-        _ if let Some(Some(server)) = &flags.like => {
+    let text = match &args.compose {
+        _ if let Some(Some(server)) = &args.like => {
             let template = like::template(server, args.name.as_deref())?;
             let beside = |(name, text)| (args.output.with_file_name(name), text);
             helpers.extend(template.helpers.into_iter().map(beside));
             template.system_file
         }
-        _ if let Some(source) = &flags.api => api::system_file(args, source)?,
-        Some(compose) => compose::system_file(args, flags, compose)?,
-        None if !is_built_in && !flags.queue && is_service()? => service::of_processes(args),
-        None => database_file(args, flags)?,
+        _ if let Some(source) = &args.api => api::system_file(args, source)?,
+        Some(compose) => compose::system_file(args, compose)?,
+        None if !is_built_in && !args.queue && is_service()? => service::of_processes(args),
+        None => database_file(args)?,
     };
     let read = toml::from_str::<SystemFile>(&text).map_err(|error| error.to_string());
     let checked = read
@@ -87,21 +86,21 @@ fn write_new_file(path: &Path, text: &str) -> Result<(), Failure> {
     })
 }
 
-fn database_file(args: &InitArgs, flags: &InitFlags) -> Result<String, Failure> {
+fn database_file(args: &InitArgs) -> Result<String, Failure> {
     let name = answered("System name?", args.name.as_deref(), "mykv")?;
     let start = answered(
         "Command that starts a node? Placeholders: {id}, {ip}, {data}, {peers:{ip}:8080}",
         args.start.as_deref(),
         "./mykv --id={id} --listen={ip}:8080 --peers={peers:{ip}:8080} --data={data}",
     )?;
-    let usual_port = flags.client.and_then(compose::usual_port).unwrap_or(8080).to_string();
+    let usual_port = args.client.and_then(compose::usual_port).unwrap_or(8080).to_string();
     let port = answered("Client port?", args.port.as_deref(), &usual_port)?;
     let nodes = answered("Number of nodes?", args.nodes.as_deref(), "3")?;
-    let client = flags.client.and_then(|it| compose::usual_client_table(it, &port));
-    let client = client.unwrap_or_else(|| client_tables::template(args.client, flags.queue, &port));
+    let client = args.client.and_then(|it| compose::usual_client_table(it, &port));
+    let client = client.unwrap_or_else(|| client_tables::template(args.client, args.queue, &port));
     let quoted = |text: &str| toml::Value::from(text).to_string();
     let test = test_table(nodes.trim() != "1");
-    let claims = if flags.queue { client_tables::QUEUE_CLAIM } else { "" };
+    let claims = if args.queue { client_tables::QUEUE_CLAIM } else { "" };
     Ok(format!(
         "[system]\nname  = {}\nnodes = {nodes}\nstart = {}\n{claims}\n{client}\n{test}",
         quoted(&name),

@@ -1,6 +1,6 @@
 //! The system file that `tribunal init` writes for a service.
 
-use harness_case::cli::{Asked, InitArgs};
+use harness_case::cli::{InitArgs, InitClient};
 
 pub(super) const DEFAULT_PORT: &str = "8080";
 pub(super) const REDIS: &str = "redis-cli -h {ip} lrange orders 0 -1";
@@ -26,8 +26,8 @@ pub(super) fn of_processes(args: &InitArgs) -> String {
 
 pub(super) fn test_tables(args: &InitArgs, port: &str, node: &str, listing: &str) -> String {
     let client = match args.client {
-        Asked::Http => HTTP,
-        Asked::Program => PROGRAM,
+        Some(InitClient::Program) => PROGRAM,
+        _ => HTTP,
     };
     format!(
         "{}\n# Prints the value of each effect on a line of its own.\n[effects]\non     = {}\n\

@@ -38,7 +38,8 @@ use std::sync::mpsc::{Sender, channel};
 use std::time::Instant;
 
 /// Runs a suite and writes its artefacts.
-pub(super) fn suite(args: &SuiteArgs, deny_warnings: bool) -> Result<Ending, Failure> {
+pub(super) fn suite(args: &SuiteArgs) -> Result<Ending, Failure> {
+    let deny_warnings = args.deny_warnings;
     let selection = selection::chosen(args).inspect_err(|_| {
         // A repetition continues the earlier results, so they are its own.
         if !args.rerun_failed

@@ -42,22 +42,18 @@ const GOES_WITHIN: Duration = Duration::from_secs(1);
 const OP_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Tries a description.
-pub(super) fn try_system(
-    args: &TryArgs,
-    seed: Option<u64>,
-    environment: Option<Selection>,
-) -> ExitCode {
+pub(super) fn try_system(args: &TryArgs) -> ExitCode {
     Interrupts::hold_back();
-    let tried = match prepare(args, environment) {
+    let tried = match prepare(args, args.on.clone()) {
         Ok(tried) => tried,
         Err(failure) => return conclude(Err(failure)),
     };
     if tried.spec.environment.is_simulated() {
         tried.run.remove_if_unused();
         let _activity = Activity::begin(tried.spec.spec.progress, "comparing two simulated runs");
-        return conclude(determinism::compare_two_runs(tried.spec.system, seed));
+        return conclude(determinism::compare_two_runs(tried.spec.system, args.seed));
     }
-    if seed.is_some() {
+    if args.seed.is_some() {
         tried.run.remove_if_unused();
         return conclude(Err(Failure::Usage("--seed applies only with --on sim".to_owned())));
     }

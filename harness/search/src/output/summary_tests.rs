@@ -39,8 +39,7 @@ fn no_majority_outvotes_a_case_in_which_a_node_stayed_down() {
         (Reason::CredentialsRejected, Ending::Unknown),
         (Reason::TooFewOperations, Ending::Valid),
     ] {
-        let (checker, claim, figures) = Default::default();
-        let judgement = Judgement::new(checker, claim, Verdict::unknown(reason, ""), figures);
+        let judgement = Judgement::new("", "", Verdict::unknown(reason, ""), Vec::new());
         let judgements = vec![judgement];
         let case = CaseDraft::parse(["raft", "--on", "sim"]).unwrap().resolve().unwrap();
         let mut observed = Observation::without_history(case, outcome(&judgements));

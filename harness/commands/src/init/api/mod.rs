@@ -9,7 +9,7 @@ mod tests;
 
 use super::{answered, compose};
 use harness_case::cli::InitArgs;
-use harness_case::cli::init_client::InitClient;
+use harness_case::cli::InitClient;
 use harness_config::exit::Failure;
 use harness_config::terminal::screen::{harmless_sentence, say};
 use serde_json::Value;

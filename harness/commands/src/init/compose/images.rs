@@ -2,7 +2,7 @@
 
 use crate::init::service::REDIS;
 use harness_case::backends::docker::compose_file::ComposeService;
-use harness_case::cli::init_client::InitClient;
+use harness_case::cli::InitClient;
 
 /// Software that an application calls.
 #[derive(Debug, PartialEq, Eq)]

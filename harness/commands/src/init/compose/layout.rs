@@ -2,8 +2,8 @@
 
 use super::images::{BACKENDS, Kind, kind_of, words};
 use harness_case::backends::docker::compose_file::ComposeService;
-use harness_case::cli::init_client::InitClient;
-use harness_case::cli::invocation::InitFlags;
+use harness_case::cli::InitArgs;
+use harness_case::cli::InitClient;
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
 use targets_core::user_input::unknown_name;
@@ -33,7 +33,7 @@ pub(super) struct Layout<'a> {
 impl<'a> Layout<'a> {
     pub(super) fn guess(
         services: &'a [ComposeService],
-        flags: &InitFlags,
+        args: &InitArgs,
     ) -> Result<Self, LayoutError> {
         let named = |name: &String| {
             services.iter().find(|it| it.name == *name).ok_or_else(|| {
@@ -41,17 +41,17 @@ impl<'a> Layout<'a> {
                 LayoutError::UnknownService(unknown_name("service", name, &known))
             })
         };
-        let given = flags.roles.iter().map(named).collect::<Result<Vec<_>, _>>()?;
+        let given = args.roles.iter().map(named).collect::<Result<Vec<_>, _>>()?;
         let mut pool = if given.is_empty() { services.iter().collect() } else { given.clone() };
         pool.retain(|it| SystemFile::is_valid_role_name(&it.name));
-        let entry = match &flags.entry {
+        let entry = match &args.entry {
             Some(name) => named(name)?,
             None => pool
                 .iter()
                 .copied()
                 .min_by_key(|it| {
                     (
-                        flags.client.is_some() && client_of(it) != flags.client,
+                        args.client.is_some() && client_of(it) != args.client,
                         entry_rank(it, services),
                     )
                 })
@@ -60,9 +60,9 @@ impl<'a> Layout<'a> {
         let is_member = |it: &&ComposeService| it.name != entry.name && are_peers(it, entry);
         let entries =
             Vec::from_iter([entry].into_iter().chain(pool.iter().copied().filter(is_member)));
-        let database = flags.database.as_ref().map(named).transpose()?;
+        let database = args.database.as_ref().map(named).transpose()?;
         let mut roles = Vec::from_iter(entries.iter().copied().chain(database).chain(given));
-        if flags.roles.is_empty() {
+        if args.roles.is_empty() {
             roles = with_dependencies(roles, pool);
         }
         let mut seen = BTreeSet::new();

@@ -3,7 +3,7 @@
 
 use super::images::Backend;
 use harness_case::backends::docker::compose_file::ComposeService;
-use harness_case::cli::init_client::InitClient;
+use harness_case::cli::InitClient;
 use std::collections::BTreeSet;
 
 #[derive(Debug)]

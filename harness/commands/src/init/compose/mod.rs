@@ -14,8 +14,7 @@ mod tests;
 use super::service::{DEFAULT_PORT, quoted, test_tables};
 use harness_case::backends::docker::compose_file::{self, ComposeService};
 use harness_case::cli::InitArgs;
-use harness_case::cli::init_client::InitClient;
-use harness_case::cli::invocation::InitFlags;
+use harness_case::cli::InitClient;
 use harness_config::exit::Failure;
 use harness_config::terminal::screen::{harmless, say};
 use images::{Backend, Kind, kind_of};
@@ -31,12 +30,8 @@ opening = true
 faults  = ["mixed", "clock"]
 "#;
 
-pub(super) fn system_file(
-    args: &InitArgs,
-    flags: &InitFlags,
-    file: &Path,
-) -> Result<String, Failure> {
-    describe(args, flags, file, &compose_file::services(file)?)
+pub(super) fn system_file(args: &InitArgs, file: &Path) -> Result<String, Failure> {
+    describe(args, file, &compose_file::services(file)?)
 }
 
 /// The port of the servers of a built-in client.
@@ -53,7 +48,7 @@ pub(super) fn usual_client_table(client: InitClient, port: &str) -> Option<Strin
 fn choose_client(
     entry: &ComposeService,
     port: Option<u16>,
-    flags: &InitFlags,
+    args: &InitArgs,
     services: &[ComposeService],
 ) -> Option<(InitClient, Option<&'static Backend>)> {
     let backend = match kind_of(entry) {
@@ -64,25 +59,20 @@ fn choose_client(
         Some(backend) => backend.client,
         None => layout::serves_http(entry, port, services).then_some(InitClient::Http),
     };
-    let client = flags.client.or(evident).or(flags.service.then_some(InitClient::Http))?;
+    let client = args.client.or(evident).or(args.service.then_some(InitClient::Http))?;
     Some((client, backend.filter(|it| it.client == Some(client)).or(Backend::of_client(client))))
 }
 
-fn describe(
-    args: &InitArgs,
-    flags: &InitFlags,
-    file: &Path,
-    services: &[ComposeService],
-) -> Result<String, Failure> {
+fn describe(args: &InitArgs, file: &Path, services: &[ComposeService]) -> Result<String, Failure> {
     let refuse = |why: &dyn std::fmt::Display| Failure::Usage(format!("{}: {why}", file.display()));
-    let layout = Layout::guess(services, flags).map_err(|error| refuse(&error))?;
+    let layout = Layout::guess(services, args).map_err(|error| refuse(&error))?;
     // Paths are relative to the system file.
     let absolute = |path| std::path::absolute(path).map_err(|error| refuse(&error));
     let (compose, output) = (absolute(file)?, absolute(&args.output)?);
     let compose = output.parent().and_then(|it| compose.strip_prefix(it).ok()).unwrap_or(&compose);
     let entry = layout.entries[0];
     let port = args.port.as_ref().map_or(layout::port_of(entry), |it| it.parse().ok());
-    let (client, backend) = choose_client(entry, port, flags, services).ok_or_else(|| {
+    let (client, backend) = choose_client(entry, port, args, services).ok_or_else(|| {
         refuse(&format!(
             "the file does not show which client can test the service {}\nchoose one with --client \
              (http, program, postgres, mysql, redis, etcd, s3 or zookeeper), or another service \
@@ -126,7 +116,7 @@ fn describe(
         return Ok(format!("{text}\n{table}\n{DATABASE_TEST}"));
     }
     let database = layout.database;
-    let is_store = database.name == entry.name && flags.database.is_none() && !flags.service;
+    let is_store = database.name == entry.name && args.database.is_none() && !args.service;
     if is_store && !layout::serves_http(entry, port.parse().ok(), services) {
         let tables = super::client_tables::template(args.client, false, &port);
         return Ok(format!("{text}\n{tables}\n{DATABASE_TEST}"));

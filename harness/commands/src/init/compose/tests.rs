@@ -27,10 +27,9 @@ fn service(line: &str) -> ComposeService {
 fn init(project: &str, flags: &str) -> Result<String, String> {
     let words = format!("tribunal init --compose c.yml {flags}");
     let command = Invocation::parse_words(words.split_whitespace()).unwrap().command;
-    let Action::Init { args, flags } = command else { panic!("{command:?}") };
+    let Action::Init(args) = command else { panic!("{command:?}") };
     let services = Vec::from_iter(project.split("; ").map(service));
-    let text =
-        describe(&args, &flags, Path::new("c.yml"), &services).map_err(|it| it.to_string())?;
+    let text = describe(&args, Path::new("c.yml"), &services).map_err(|it| it.to_string())?;
     toml::from_str::<SystemFile>(&text).unwrap().check().unwrap();
     Ok(text)
 }
