@@ -1,50 +1,29 @@
-//! The workloads that a program adds. The released [`Workload`] cannot hold their closures.
+//! The workloads that a program adds: bundled ones with another name, and some parts replaced.
 
 use crate::bundled;
-use crate::generator::BoxGenerator;
-use crate::workload::{Phases, Settings, SettingsError, Workload};
-use checkers_core::budget::Budget;
-use checkers_core::history::History;
-use checkers_core::verdict::Judgement;
-use std::sync::Arc;
+use crate::workload::Workload;
 use targets_core::growing_list::GrowingList;
-use targets_core::seed::{Seed, Stream};
 
-static ADDED: GrowingList<&AddedWorkload> = GrowingList::new(&[]);
-
-pub type CreateGenerator = Arc<dyn Fn(Stream) -> BoxGenerator + Send + Sync>;
-
-pub type Checker = Arc<dyn Fn(&History, &Budget<'_>) -> Judgement + Send + Sync>;
-
-/// A bundled workload with another name, and with some parts replaced.
-#[doc(hidden)]
-#[expect(missing_debug_implementations, reason = "it consists of closures")]
-pub struct AddedWorkload {
-    pub workload: Workload,
-    pub generator: Option<CreateGenerator>,
-    /// They precede the questions of `workload`.
-    pub checkers: Vec<Checker>,
-    /// What a run injects if it names no faults.
-    pub faults: Vec<String>,
-    /// Whether every run of this program uses it, unless it names another workload.
-    pub is_default: bool,
-}
+static ADDED: GrowingList<&Workload> = GrowingList::new(&[]);
 
 /// The caller makes sure that its name is free.
-pub fn add(added: AddedWorkload) {
-    ADDED.push(Box::leak(Box::new(added)));
+pub fn add(workload: Workload) {
+    ADDED.push(Box::leak(Box::new(workload)));
 }
 
-pub fn all() -> impl Iterator<Item = &'static AddedWorkload> + Clone {
+/// In the order in which they were added.
+pub fn all() -> impl Iterator<Item = &'static Workload> + Clone {
     ADDED.items().iter().copied()
 }
 
-pub fn find(name: &str) -> Option<&'static AddedWorkload> {
-    all().find(|it| it.workload.name == name)
+/// The one of this name.
+pub fn find(name: &str) -> Option<&'static Workload> {
+    all().find(|it| it.name == name)
 }
 
+/// The one that runs use unless they name another.
 pub fn default() -> Option<&'static Workload> {
-    all().find(|it| it.is_default).map(|it| &it.workload)
+    all().find(|it| it.is_default)
 }
 
 /// Whether every build checks a workload of this name in this way. A program may also have replaced
@@ -52,17 +31,4 @@ pub fn default() -> Option<&'static Workload> {
 pub fn has_bundled_checkers(workload: &Workload) -> bool {
     let bundled = bundled::ALL.iter().find(|it| it.name == workload.name);
     bundled.is_some_and(|it| std::ptr::fn_addr_eq(it.questions, workload.questions))
-}
-
-/// The generators of any workload.
-pub fn build(
-    workload: &Workload,
-    settings: &Settings,
-    seed: Seed,
-) -> Result<Phases, SettingsError> {
-    let phases = (workload.build)(settings, seed)?;
-    Ok(match find(workload.name).and_then(|it| it.generator.as_ref()) {
-        Some(create) => phases.with_main(create(seed.stream("own generator")), settings, seed),
-        None => phases,
-    })
 }

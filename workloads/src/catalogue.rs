@@ -1,6 +1,8 @@
 //! Which workloads there are.
 
-pub use crate::workload::{Phases, Settings, SettingsError, Weights, Workload, WorkloadOption};
+pub use crate::workload::{
+    Checker, CreateGenerator, Phases, Settings, SettingsError, Weights, Workload, WorkloadOption,
+};
 
 use crate::added;
 use crate::user_operations::{self, UserOperations};
@@ -14,7 +16,7 @@ pub const WORKLOADS: &[Workload] = &bundled::ALL;
 
 /// The bundled workloads, and those that this program has added.
 pub fn all() -> impl Iterator<Item = &'static Workload> + Clone {
-    WORKLOADS.iter().chain(added::all().map(|it| &it.workload))
+    WORKLOADS.iter().chain(added::all())
 }
 
 /// The workload of this name.
@@ -35,28 +37,23 @@ pub fn that_fit(target: &Target) -> Vec<&'static Workload> {
 /// Whether the run with this history had anything to do after its faults. A template of test
 /// commands need not have.
 pub fn has_final_reads(workload: &Workload, settings: &Settings, history: &History) -> bool {
-    if user_operations::are_used_by(workload) {
+    if workload.has_user_operations {
         return UserOperations::of(settings).is_ok_and(|operations| operations.has_final());
     }
     workload.interface != Interface::Commands
         || !workload.looks.is_empty() && templates::has_last_command(settings, history)
 }
 
-/// Whether the workload runs test commands, which check the system by themselves.
-pub fn runs_test_commands(workload: &Workload) -> bool {
-    workload.properties().runs_test_commands
-}
-
 /// The function that a workload cannot do without and the target does not serve, if there is one.
 pub fn lacks(target: &Target, workload: &Workload) -> Option<&'static str> {
     let has_ranges =
         || target.system.is_a_program() && ranges::FUNCTIONS.iter().any(|f| target.system.has(f));
-    if workload.uses_ranges() && !has_ranges() {
+    if workload.has_scans && !has_ranges() {
         return Some("delete, scan or batch");
     }
     let mut functions = workload.functions.iter().copied();
     // A bundled system claims every function of an interface, but has no revisions.
     let has =
-        |f| target.system.has(f) && (target.system.is_a_program() || !workload.uses_revisions());
+        |f| target.system.has(f) && (target.system.is_a_program() || !workload.has_subscriptions);
     functions.find(|f| !has(*f) && !workload.does_without(f))
 }

@@ -45,8 +45,6 @@ pub mod final_rounds;
 pub mod generator;
 pub mod keyed;
 pub mod keys;
-#[doc(hidden)]
-pub mod properties;
 pub mod question;
 pub mod read_back;
 #[doc(hidden)]

@@ -9,7 +9,7 @@ use targets_core::interfaces::txn::{self, Micro};
 
 /// What an interface stores; nothing if it has no data to read back, or if its own checker
 /// already reads every node and looks for losses.
-pub fn data_model(interface: Interface) -> Option<DataModel> {
+pub const fn data_model(interface: Interface) -> Option<DataModel> {
     match interface {
         Interface::Kv => Some(DataModel::Register),
         Interface::Lock => Some(DataModel::GuardedRegister),

@@ -30,7 +30,7 @@ impl Repeater {
     pub fn new(workload: &Workload, history: &History) -> Self {
         // Generators count their values up, by a few for each operation at most.
         let last_value = 10 * history.len() as i64;
-        Self { model: workload.properties().data_model, last_value }
+        Self { model: workload.data_model, last_value }
     }
 
     /// The operation, after those that prepare for it. Nothing if its success depends on a state

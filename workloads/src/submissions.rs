@@ -10,11 +10,6 @@ pub const FIRST_VALUE: &str = "first-value";
 #[doc(hidden)]
 pub const IDEMPOTENT: &str = "idempotent";
 
-/// Whether the workload submits such values.
-pub fn are_used_by(workload: &Workload) -> bool {
-    workload.has(FIRST_VALUE)
-}
-
 /// By default, values fit a 32-bit column, and are long enough to be found in logs.
 ///
 /// # Errors

@@ -14,14 +14,19 @@
 
 use crate::generator::{BoxGenerator, Context, Generator, GeneratorExt, Next, TimeLimit, Update};
 use crate::question::Question;
+use checkers::final_state::DataModel;
+use checkers_core::budget::Budget;
+use checkers_core::history::History;
 use checkers_core::ranges;
+use checkers_core::verdict::Judgement;
 use checkers_core::watch::{GET, PUT, WATCH};
+use std::sync::Arc;
 use std::time::Duration;
 use targets_bundled::catalogue::Interface;
-use targets_core::seed::Seed;
+use targets_core::seed::{Seed, Stream};
 
 /// Something for clients to do, and who judges it.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy)]
 pub struct Workload {
     /// Its name on the command line.
     pub name: &'static str,
@@ -43,25 +48,113 @@ pub struct Workload {
     pub build: fn(&Settings, Seed) -> Result<Phases, SettingsError>,
     /// What its history is asked. The first answer is the one that people look at first.
     pub questions: fn(&Settings) -> Vec<Question>,
+    /// What its final reads are checked against; nothing if it has its own check for losses.
+    pub data_model: Option<DataModel>,
+    /// Its claim as a sentence about `{target}`, if it has no consistency model.
+    pub claim: Option<&'static str>,
+    /// Why its history cannot be continued from an earlier state of the disks.
+    pub why_not_rewindable: Option<&'static str>,
+    /// Whether it deletes, scans and writes batches, which the checker `ranges` understands.
+    pub has_scans: bool,
+    /// Whether clients follow streams of changes, so that a stale node may go unnoticed. Its
+    /// operations then return revisions, unlike the reads and writes of its interface.
+    pub has_subscriptions: bool,
+    /// Whether a client has to stay with its node.
+    pub has_sessions: bool,
+    /// Whether the user's commands do the work, and choose their own nodes.
+    pub runs_test_commands: bool,
+    /// Whether its operations come from `[workload]`.
+    pub has_user_operations: bool,
+    /// Whether it submits unique values, whose effects are listed.
+    pub submits_values: bool,
+    /// Whether a definite failure is a proper answer, as for a lock that is taken.
+    pub accepts_refusals: bool,
+    /// Whether a conflict may be final, as for a seat that is taken.
+    pub has_lasting_conflicts: bool,
+    /// Whether a healthy system refuses a varying share of its operations, as it does transfers
+    /// without funds. That share then says nothing about recovery.
+    pub has_varying_refusals: bool,
+    /// A test's own operations, in place of the main phase of `build`.
+    pub own_generator: Option<&'static CreateGenerator>,
+    /// A test's own checks, which precede the questions.
+    pub own_checks: &'static [Checker],
+    /// What a run injects if it names no faults; if none, the usual ones.
+    pub default_faults: &'static [&'static str],
+    /// Whether every run of this program uses it, unless it names another workload.
+    pub is_default: bool,
+}
+
+/// Makes the generator of a test.
+pub type CreateGenerator = Arc<dyn Fn(Stream) -> BoxGenerator + Send + Sync>;
+
+/// A check of a test.
+pub type Checker = Arc<dyn Fn(&History, &Budget<'_>) -> Judgement + Send + Sync>;
+
+impl std::fmt::Debug for Workload {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("Workload").field("name", &self.name).finish_non_exhaustive()
+    }
 }
 
 impl Workload {
+    /// What follows from the interface. A definition adds its functions, checkers and questions.
+    pub const fn new(
+        name: &'static str,
+        interface: Interface,
+        build: fn(&Settings, Seed) -> Result<Phases, SettingsError>,
+    ) -> Self {
+        Self {
+            name,
+            about: "",
+            interface,
+            functions: &[],
+            looks: &[],
+            checkers: &[],
+            options: &[],
+            build,
+            questions: |_| Vec::new(),
+            data_model: crate::read_back::data_model(interface),
+            claim: None,
+            why_not_rewindable: None,
+            has_scans: false,
+            has_subscriptions: false,
+            has_sessions: matches!(
+                interface,
+                Interface::Lock | Interface::Topic | Interface::Commands
+            ),
+            runs_test_commands: false,
+            has_user_operations: false,
+            submits_values: false,
+            accepts_refusals: matches!(interface, Interface::Lock | Interface::Commands),
+            has_lasting_conflicts: false,
+            has_varying_refusals: matches!(
+                interface,
+                Interface::Bank | Interface::Lock | Interface::Commit | Interface::Topic
+            ),
+            own_generator: None,
+            own_checks: &[],
+            default_faults: &[],
+            is_default: false,
+        }
+    }
+
+    /// Its generators for one run.
+    ///
+    /// # Errors
+    /// It cannot follow a setting.
+    pub fn phases(&self, settings: &Settings, seed: Seed) -> Result<Phases, SettingsError> {
+        let phases = (self.build)(settings, seed)?;
+        Ok(match self.own_generator {
+            Some(create) => phases.with_main(create(seed.stream("own generator")), settings, seed),
+            None => phases,
+        })
+    }
+
     /// Whether it can be tried without this function: one that is drawn by a weight is left out.
     pub fn does_without(&self, f: &str) -> bool {
         f == "cas" && self.has("mix")
-            || self.uses_revisions() && ![PUT, GET, WATCH].contains(&f)
-            || self.uses_ranges() && (f == "cas" || ranges::FUNCTIONS.contains(&f))
-    }
-
-    /// Whether it deletes, scans and writes batches, as far as its target can.
-    #[doc(hidden)]
-    pub fn uses_ranges(&self) -> bool {
-        self.checkers.contains(&ranges::CHECKER)
-    }
-
-    /// Whether its operations return revisions, unlike the reads and writes of its interface.
-    pub fn uses_revisions(&self) -> bool {
-        self.checkers.contains(&checkers_core::watch::CHECKER)
+            || self.has_subscriptions && ![PUT, GET, WATCH].contains(&f)
+            || self.has_scans && (f == "cas" || ranges::FUNCTIONS.contains(&f))
     }
 
     /// Whether it has an option of this name.

@@ -23,7 +23,7 @@ fn world<'a>(
     stream: &'a mut Stream,
 ) -> World<'a> {
     let answer = move |_, op: &Op| {
-        if workload.uses_ranges() {
+        if workload.has_scans {
             return (Duration::from_nanos(stream.between(1, 10_000_000)), apply_sorted(sorted, op));
         }
         let request =
@@ -103,7 +103,7 @@ fn served() -> impl Iterator<Item = &'static Workload> {
     use Interface::{Counter, Ids, Kv, Log, Queue, Set, Txn};
     let interfaces = [Kv, Txn, Set, Counter, Queue, Log, Ids];
     WORKLOADS.iter().filter(move |workload| {
-        interfaces.contains(&workload.interface) && !workload.uses_revisions()
+        interfaces.contains(&workload.interface) && !workload.has_subscriptions
     })
 }
 

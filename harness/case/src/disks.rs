@@ -20,7 +20,7 @@ impl TestCase {
                 | Interface::Bank
                 | Interface::Log
         ) || self.modelled_workload().is_some_and(UserWorkload::has_final);
-        let why_not_rewindable = self.workload.properties().why_not_rewindable;
+        let why_not_rewindable = self.workload.why_not_rewindable;
         let reasons = [
             (!self.target.system.is_a_program(), "it needs a system file"),
             (!self.roster().spared.is_empty(), "it kills every node, and some are spared"),

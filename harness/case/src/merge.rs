@@ -60,7 +60,9 @@ pub fn take_defaults_of_program(given: &mut PartialSpec) {
     if given.faults.is_none() && given.scenario.is_none() && given.crash_states.is_none() {
         let name = given.workload.as_deref().filter(|it| !["all", "auto"].contains(it));
         let test = name.or(added::default().map(|it| it.name)).and_then(added::find);
-        given.faults = test.map(|it| it.faults.clone()).filter(|it| !it.is_empty());
+        given.faults = test
+            .map(|it| Vec::from_iter(it.default_faults.iter().map(ToString::to_string)))
+            .filter(|it| !it.is_empty());
     }
 }
 

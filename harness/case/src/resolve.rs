@@ -148,17 +148,14 @@ impl TestCase {
     /// Its `[workload]`, if that is in use and has a model program.
     pub fn modelled_workload(&self) -> Option<&targets_clients::user_workload::UserWorkload> {
         let declared = self.system.configuration?.description.workload.as_ref();
-        declared
-            .filter(|it| !it.model.is_missing() && self.workload.properties().has_user_operations)
+        declared.filter(|it| !it.model.is_missing() && self.workload.has_user_operations)
     }
 
     /// Whether hunts and minimization may leave out functions. A user's checker may need them all.
     pub fn may_omit_functions(&self) -> bool {
         let is_only_modelled = self.modelled_workload().is_some_and(|it| it.checker.is_missing());
         self.workload.has(WorkloadOption::WITHOUT.name)
-            && (is_only_modelled
-                || self.compares_views()
-                || !self.workload.properties().has_user_operations)
+            && (is_only_modelled || self.compares_views() || !self.workload.has_user_operations)
     }
 
     /// What the workload is asked for.
@@ -209,7 +206,7 @@ impl TestCase {
     /// What a workload with scans has to know of the run.
     fn range_options(&self) -> impl Iterator<Item = (&'static str, String)> {
         let of_file = || self.system.configuration?.description.client.get::<u32>("value-size");
-        let options = self.workload.properties().has_scans.then(|| {
+        let options = self.workload.has_scans.then(|| {
             let size = self.spec.value_size.map(|(_, most)| most).or_else(of_file).unwrap_or(1);
             [
                 (Settings::VALUE_BYTES_MAX, size.max(1).to_string()),
@@ -244,8 +241,7 @@ impl TestCase {
     /// The workload's generators.
     pub fn phases(&self) -> Result<Phases, Failure> {
         let settings = self.settings();
-        workloads::added::build(self.workload, &settings, self.seed)
-            .map_err(|e| Failure::Usage(e.to_string()))
+        self.workload.phases(&settings, self.seed).map_err(|e| Failure::Usage(e.to_string()))
     }
 
     /// The faults of the run, as drawn from the seed, among those that the environment offers.

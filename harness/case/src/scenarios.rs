@@ -120,7 +120,7 @@ impl TestCase {
     /// What this case lacks for an audit step, apart from its faults.
     pub fn lacks_for(&self, audit: Audit) -> Option<&'static str> {
         match audit {
-            _ if self.workload.properties().runs_test_commands => {
+            _ if self.workload.runs_test_commands => {
                 Some("Tribunal's own clients, not test commands")
             }
             Audit::Quorum { .. } if self.roster().candidates.len() < 3 => {

@@ -19,18 +19,15 @@ use workloads::question::Question;
 
 /// The workload of `tribunal exec`, in which Tribunal's own clients do nothing.
 pub(super) const EXEC: Workload = Workload {
-    name: "exec",
     about: "your own test command",
-    interface: Interface::Commands,
-    functions: &[],
-    looks: &[],
     checkers: &[test_command::CHECKER],
-    options: &[],
-    build: |_, seed| {
+    questions: |_| vec![Question::Own(test_command::check)],
+    claim: Some("{target} passes its own test commands"),
+    runs_test_commands: true,
+    ..Workload::new("exec", Interface::Commands, |_, seed| {
         let nothing = || from_fn(seed.stream("exec"), |_| None);
         Ok(Phases::new(nothing(), nothing()))
-    },
-    questions: |_| vec![Question::Own(test_command::check)],
+    })
 };
 
 impl TestCase {
@@ -79,9 +76,8 @@ impl TestCase {
         // The read of a built-in workload is never indeterminate, so it would never be retried.
         let is_read = |f| f == "read" && self.workload.interface != Interface::Commands;
         // A repeated delete or batch could undo the writes that came in between.
-        let is_of_ranges = |f| {
-            self.workload.properties().has_scans && checkers_core::ranges::FUNCTIONS.contains(&f)
-        };
+        let is_of_ranges =
+            |f| self.workload.has_scans && checkers_core::ranges::FUNCTIONS.contains(&f);
         limits
             .filter(|(f, _)| !is_of_ranges(*f))
             .filter(|(f, limit)| *limit > 0 && !is_read(*f) && self.unsafe_retry() != Some(f))
@@ -151,7 +147,7 @@ impl TestCase {
 
     /// Whether it spends real time on the default wait for duplicates.
     pub fn awaits_late_duplicates(&self) -> bool {
-        self.workload.properties().submits_values
+        self.workload.submits_values
             && !self.is_simulated()
             && self.checks().duplicates_within.is_none()
     }

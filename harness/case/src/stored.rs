@@ -32,8 +32,7 @@ impl TestCase {
     pub fn missing_checkers(record: &RunRecord) -> Option<String> {
         let (_, names) = record.facts.options.iter().find(|(name, _)| name == OWN_CHECKERS)?;
         let test = &record.facts.workload;
-        let is_present =
-            |name| added::find(test).is_some_and(|it| it.workload.checkers.contains(&name));
+        let is_present = |name| added::find(test).is_some_and(|it| it.checkers.contains(&name));
         let sentence = format!("this program lacks the checkers of the test {test} ({names})");
         (!names.split(", ").all(is_present)).then(|| harmless_sentence(&sentence))
     }

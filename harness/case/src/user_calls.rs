@@ -15,7 +15,7 @@ pub const TRANSITIONS: [&str; 4] = ["kill", "restart", "power-off", "upgrade"];
 impl TestCase {
     fn file_with_operations(&self) -> Option<&SystemFile> {
         let file = &self.system.configuration?.description;
-        self.workload.properties().has_user_operations.then_some(file)
+        self.workload.has_user_operations.then_some(file)
     }
 
     /// Whether its system is its own model.

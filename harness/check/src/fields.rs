@@ -73,7 +73,7 @@ fn use_by_invariant(invariant: Invariant, f: &str) -> [Use; 2] {
 fn use_by_workload(workload: &Workload, f: &str) -> [Use; 2] {
     match (workload.interface, f) {
         (Interface::Queue, _) => use_by_invariant(Invariant::TotalQueue, f),
-        (Interface::Kv, _) if workload.properties().has_subscriptions => [Use::All; 2],
+        (Interface::Kv, _) if workload.has_subscriptions => [Use::All; 2],
         (Interface::Kv, "read") => QUERY,
         (Interface::Kv, "write" | "cas" | "batch") => UPDATE,
         (Interface::Kv, "delete") => [Use::Nothing; 2],

@@ -83,8 +83,8 @@ pub(super) fn judge(
 pub(super) fn with_model_of_runs(args: &CheckArgs) -> CheckArgs {
     let model_of = |input: &String| {
         let workload = RunDir::find(&args.store.store, input).ok()?.record().ok()?.facts.workload;
-        let has_own_checker = question::workloads_without_a_model()
-            .any(|it| it.name == workload && it.properties().has_scans);
+        let has_own_checker =
+            question::workloads_without_a_model().any(|it| it.name == workload && it.has_scans);
         (has_own_checker || checkers_transactions::Kind::from_name(&workload).is_some())
             .then_some(workload)
     };

@@ -52,7 +52,7 @@ impl Model {
     }
 
     fn of_workload(args: &CheckArgs, workload: &'static Workload) -> Result<Self, Failure> {
-        let nil_read = args.nil_read.filter(|_| !workload.properties().has_scans);
+        let nil_read = args.nil_read.filter(|_| !workload.has_scans);
         unused::refuse(&CheckArgs { nil_read, ..args.clone() }, None)?;
         if args.stream || args.consistency.len() > 1 {
             return Err(Failure::Usage(format!(
@@ -62,7 +62,7 @@ impl Model {
         }
         let claim = claim::known(workload.interface, args.consistency.first().map(String::as_str))
             .map_err(Failure::Usage)?;
-        if workload.properties().has_scans && [EVENTUAL, "convergence"].contains(&claim) {
+        if workload.has_scans && [EVENTUAL, "convergence"].contains(&claim) {
             let problem = "needs the final state of a stored run: check the run without flags";
             return Err(Failure::Usage(format!("--consistency {claim} {problem}")));
         }
@@ -84,7 +84,7 @@ impl Model {
     }
 
     pub(super) fn has_scans(&self) -> bool {
-        matches!(self, Self::Workload(workload, _) if workload.properties().has_scans)
+        matches!(self, Self::Workload(workload, _) if workload.has_scans)
     }
 
     /// Whether its checker takes the names of topics, transactions or messages from the values.
@@ -109,7 +109,7 @@ impl Model {
         match self {
             Self::Workload(it, _) => {
                 matches!(it.interface, F::Topic | F::Commit | F::Log | F::Commands)
-                    || it.properties().has_subscriptions
+                    || it.has_subscriptions
             }
             _ => {
                 self.object() == Some(Object::Log)

@@ -23,7 +23,7 @@ pub(super) fn judge(
     reading: &Reading,
 ) -> Answer {
     let history = &reading.history;
-    let (spend, has_scans) = (task.spend(history.len()), workload.properties().has_scans);
+    let (spend, has_scans) = (task.spend(history.len()), workload.has_scans);
     let needed = history.operations().len() as u64 * RANGES_BYTES_PER_OPERATION;
     if has_scans && needed > spend.bytes_max {
         let why = format!(

@@ -32,7 +32,7 @@ impl HistoryMask {
         let workload = config.description.workload.iter();
         let saves = workload.flat_map(|it| it.operations.values()).any(UserOperation::saves_parts);
         let results = match case.workload.interface {
-            _ if case.workload.properties().has_user_operations => Some(Parts::All),
+            _ if case.workload.has_user_operations => Some(Parts::All),
             Interface::Commands | Interface::Ids => Some(Parts::Strings),
             _ => None,
         };

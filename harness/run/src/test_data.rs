@@ -31,7 +31,7 @@ enum RemovalError {
 
 /// Lets a workload submit values that no earlier run has used, unless the user has chosen them.
 pub(crate) fn use_fresh_values(case: &mut TestCase) {
-    if case.workload.properties().submits_values {
+    if case.workload.submits_values {
         case.workload_options
             .insert(0, (workloads::submissions::FIRST_VALUE, FIRST_KEY.to_string()));
     }

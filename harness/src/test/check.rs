@@ -10,7 +10,7 @@ use checkers_linearizable::{Model, Semantics, check_model};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 use std::time::Duration;
-use workloads::added::Checker;
+use workloads::catalogue::Checker;
 
 /// The name of a model's result.
 pub(super) const MODEL: &str = "model";

@@ -17,7 +17,7 @@ use std::process::ExitCode;
 use std::sync::Arc;
 use targets_core::seed::Stream;
 use targets_core::system::Target;
-use workloads::added::{Checker, CreateGenerator};
+use workloads::catalogue::{Checker, CreateGenerator};
 use workloads::generator::{Generator, GeneratorExt};
 
 /// A bundled workload with your own systems, generator, model, checks and faults.

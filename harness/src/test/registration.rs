@@ -8,7 +8,7 @@ use std::any::TypeId;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
 use targets_bundled::catalogue as systems;
-use workloads::added::{self, AddedWorkload};
+use workloads::added;
 use workloads::catalogue::Workload;
 
 /// The type of each added fault. The lock also makes parallel tests register in turn.
@@ -34,13 +34,7 @@ pub(super) fn register(test: &Test, is_default: bool) -> Result<(), Failure> {
             fault_types.insert(fault.name, *type_id);
         }
     }
-    let new = AddedWorkload {
-        workload: describe_workload(test)?,
-        generator: test.generator.as_ref().map(|(_, create)| Arc::clone(create)),
-        checkers: test.model.iter().chain(test.checks.iter().map(|it| &it.1)).cloned().collect(),
-        faults: test.faults.iter().map(|(_, fault)| fault.name.to_owned()).collect(),
-        is_default,
-    };
+    let new = describe_workload(test, is_default)?;
     if !added::find(test.name).is_some_and(|known| is_same(known, &new)) {
         check_name("test", test.name, workloads::catalogue::workload(test.name).is_some())?;
         added::add(new);
@@ -48,17 +42,19 @@ pub(super) fn register(test: &Test, is_default: bool) -> Result<(), Failure> {
     Ok(())
 }
 
-fn describe_workload(test: &Test) -> Result<Workload, Failure> {
+fn describe_workload(test: &Test, is_default: bool) -> Result<Workload, Failure> {
     if added::find(test.workload).is_some() {
         return Err(Failure::Usage(format!("{} is a test, not a bundled workload", test.workload)));
     }
     let mut workload = Workload { name: test.name, ..*harness_case::workload(test.workload)? };
-    if let Some((functions, _)) = test.generator {
+    if let Some((functions, create)) = &test.generator {
         workload.functions = functions;
+        workload.own_generator = Some(Box::leak(Box::new(Arc::clone(create))));
     }
     if test.model.is_some() {
         workload.checkers = &[check::MODEL];
         workload.questions = |_| Vec::new();
+        workload.has_scans = false;
     }
     let mut names = workload.checkers.to_vec();
     for (name, _) in &test.checks {
@@ -69,15 +65,22 @@ fn describe_workload(test: &Test) -> Result<Workload, Failure> {
         )?;
         names.push(name);
     }
-    Ok(Workload { checkers: names.leak(), ..workload })
+    let checks = test.model.iter().chain(test.checks.iter().map(|it| &it.1));
+    Ok(Workload {
+        checkers: names.leak(),
+        own_checks: Vec::from_iter(checks.cloned()).leak(),
+        default_faults: Vec::from_iter(test.faults.iter().map(|(_, fault)| fault.name)).leak(),
+        is_default,
+        ..workload
+    })
 }
 
 /// Closures can be compared only by their identity.
-fn is_same(one: &AddedWorkload, other: &AddedWorkload) -> bool {
-    let parts = |it: &AddedWorkload| {
-        let generator = it.generator.as_ref().map(|it| Arc::as_ptr(it).addr());
-        let checkers = Vec::from_iter(it.checkers.iter().map(|it| Arc::as_ptr(it).addr()));
-        (it.workload.about, generator, checkers, it.faults.clone(), it.is_default)
+fn is_same(one: &Workload, other: &Workload) -> bool {
+    let parts = |it: &Workload| {
+        let generator = it.own_generator.map(|it| Arc::as_ptr(it).addr());
+        let checkers = Vec::from_iter(it.own_checks.iter().map(|it| Arc::as_ptr(it).addr()));
+        (it.about, generator, checkers, it.default_faults, it.is_default)
     };
     parts(one) == parts(other)
 }

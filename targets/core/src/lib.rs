@@ -51,6 +51,7 @@ pub mod service;
 pub mod shortage;
 pub mod sim;
 pub mod simulation;
+pub mod static_names;
 pub mod sys;
 pub mod system;
 pub mod tap;

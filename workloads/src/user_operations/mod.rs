@@ -14,6 +14,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use targets_clients::argument_template::{Pools, pools_in};
 use targets_clients::user_workload::{OPERATIONS_OPTION, POOLS_OPTION, UserOperation};
 use targets_core::seed::Stream;
+use targets_core::static_names::static_name;
 
 /// An argument chooses among so many of the latest saved values.
 const SAVED_MAX: usize = 4;
@@ -33,11 +34,6 @@ struct Draws<'a> {
     /// The values of the placeholders so far.
     by_label: BTreeMap<String, Value>,
     count: usize,
-}
-
-/// Whether the workload's operations are the user's.
-pub fn are_used_by(workload: &Workload) -> bool {
-    workload.has(OPERATIONS_OPTION)
 }
 
 /// The operations of a run.
@@ -77,9 +73,11 @@ impl UserOperations {
         let ignored = settings.option(rounds::IGNORE).into_iter().flat_map(|it| it.split(','));
         let ignored = Vec::from_iter(ignored.map(str::to_owned));
         operations.values_mut().for_each(|it| it.ignore.extend_from_slice(&ignored));
-        // Operations name their function for good, and a process reads few files.
-        let all =
-            operations.into_iter().map(|(name, operation)| (&*name.leak(), operation)).collect();
+
+        let all = operations
+            .into_iter()
+            .map(|(name, operation)| (static_name(&name), operation))
+            .collect();
         let omitted = settings.omitted_functions().map(str::to_owned).collect();
         let operations = Self {
             all,

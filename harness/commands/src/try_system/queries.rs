@@ -20,7 +20,6 @@ const PAUSE: Duration = Duration::from_millis(250);
 pub(super) fn first_value(case: &TestCase, deployment: &dyn Deployment) -> Option<i64> {
     let usual = submissions::first_value(&case.settings(), case.seed).ok()?;
     case.workload
-        .properties()
         .submits_values
         .then(|| if deployment.may_hold_earlier_data() { *FIRST_KEY } else { usual })
 }

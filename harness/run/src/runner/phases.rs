@@ -232,7 +232,7 @@ impl<D: PhaseDriver> Run<'_, D> {
         self.driver.show_progress("probes");
         // An open connection would hide a node that accepts no new ones, but closing them all would
         // cure one that lacks descriptors. The last client sends the repeated operations.
-        let repeats_operations = self.case.workload.properties().data_model.is_some();
+        let repeats_operations = self.case.workload.data_model.is_some();
         let first_replaced = if repeats_operations { self.case.spec.clients - 1 } else { 0 };
         self.driver.replace_clients(first_replaced);
         while !self.driver.is_stopped() {

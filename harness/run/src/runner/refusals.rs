@@ -22,7 +22,7 @@ pub(super) struct Refusals {
 impl Refusals {
     /// Simulated seeds keep their histories, and clients that hold something keep their node.
     pub(super) fn of(case: &TestCase) -> Self {
-        let must_stay = case.workload.properties().has_sessions && !case.compares_views();
+        let must_stay = case.workload.has_sessions && !case.compares_views();
         let clients = case.spec.clients;
         let movable = if case.is_simulated() || must_stay || case.client_nodes() < 2 {
             0..0

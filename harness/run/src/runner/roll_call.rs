@@ -49,7 +49,7 @@ impl<'a> RollCaller<'a> {
         let probe = match case.workload.interface {
             _ if !case.checks().enforces(CHECKER) => return None,
             // Commands choose their own nodes.
-            _ if case.workload.properties().runs_test_commands => return None,
+            _ if case.workload.runs_test_commands => return None,
             Interface::Commit => {
                 Some(Op { f: "decide", key: Some(UNUSED_KEY), value: Datum::Int(UNUSED_KEY) })
             }
@@ -107,7 +107,7 @@ impl<'a> RollCaller<'a> {
         (self.sweeps, self.result.waited_ns) = (self.sweeps + 1, start_ns - self.began_ns);
         let nodes = scheduler.routing.members().collect();
         // No final read shows a stale node that no watcher uses, so the checker gets these.
-        let is_judged = self.result.is_final && self.case.workload.properties().has_subscriptions;
+        let is_judged = self.result.is_final && self.case.workload.has_subscriptions;
         let get = is_judged.then_some(Op { f: "get", key: Some(0), value: Datum::Nil });
         let (probe, is_recorded) = (get.or(self.probe.clone()), is_judged || self.probe.is_none());
         scheduler.sweep = Some(Sweep { probe, is_recorded, start_ns, nodes, ..Sweep::default() });
@@ -129,8 +129,7 @@ impl<'a> RollCaller<'a> {
         let result = &mut self.result;
         let earlier = std::mem::take(&mut result.serving);
         result.errors.clear();
-        let accepts_refusals =
-            self.probe.is_none() && self.case.workload.properties().accepts_refusals;
+        let accepts_refusals = self.probe.is_none() && self.case.workload.accepts_refusals;
         let names = self.case.node_names();
         for (node, outcome) in sweep.nodes.iter().zip(sweep.outcomes) {
             let node = names[usize::from(node.0)].clone();

@@ -135,7 +135,7 @@ impl FirstTurns {
             && case.checks().enforces(checkers::audit::CHECKER)
             && ["mixed", "random"].contains(&case.spec.ask.as_str())
             && !crate::verdict::run_checks::may_rely_on_sessions(case.claim)
-            && !case.workload.properties().has_sessions;
+            && !case.workload.has_sessions;
         Self { nodes: if is_free { case.client_nodes() } else { 0 }, asked: BTreeMap::new() }
     }
 

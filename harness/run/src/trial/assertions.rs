@@ -24,7 +24,7 @@ pub(super) fn start(case: &TestCase, run: &RunDir) -> Result<Option<Assertions>,
 
 /// Names the services whose assertions cannot be collected, if test commands check the system.
 pub(super) fn warning(case: &TestCase) -> Option<String> {
-    if case.is_exec() || !case.workload.properties().runs_test_commands {
+    if case.is_exec() || !case.workload.runs_test_commands {
         return None;
     }
     let SystemConfig { folder, description, .. } = SystemConfig::from_json(&case.config).ok()?;

@@ -490,9 +490,8 @@ fn adaptation(case: &TestCase, site: &Site, has_disks: bool) -> Adaptation {
     adaptation.main_phase_ms = args.time.as_millis() as u64;
     adaptation.has_fixed_rhythm =
         args.fault_interval.or(args.fault_length).is_some() || case.is_exec();
-    let is_paced = args.fault_interval.is_none()
-        && !case.is_exec()
-        && !case.workload.properties().runs_test_commands;
+    let is_paced =
+        args.fault_interval.is_none() && !case.is_exec() && !case.workload.runs_test_commands;
     if is_paced {
         let rate = args.idle_rate.or(Some(case.rate_per_s()).filter(|rate| *rate > 0));
         adaptation.work_between_faults =

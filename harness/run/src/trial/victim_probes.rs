@@ -38,9 +38,8 @@ impl VictimProbes {
         cluster: &RealCluster,
         log: PathBuf,
     ) -> Option<Arc<Self>> {
-        let config = case
-            .description()
-            .filter(|_| case.is_exec() || !case.workload.properties().runs_test_commands)?;
+        let config =
+            case.description().filter(|_| case.is_exec() || !case.workload.runs_test_commands)?;
         let is_program = config.description.driver().ok()?.starts_processes();
         let is_balanced = guard.and_then(Guard::balanced_addresses).is_some();
         let is_indirect = |node: &NodeId| {

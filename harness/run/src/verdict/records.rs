@@ -70,8 +70,8 @@ pub(super) fn defects<'a>(
         });
     }
     if is_current && model.phase_start(Phase::Done).is_some() {
-        let is_audited = case.checks().enforces(checkers::audit::CHECKER)
-            && !case.workload.properties().runs_test_commands;
+        let is_audited =
+            case.checks().enforces(checkers::audit::CHECKER) && !case.workload.runs_test_commands;
         let missing = [
             ("fault", model.observed_faults().any(|it| !it.is_requested || it.undos.is_empty())),
             (

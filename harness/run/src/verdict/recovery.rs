@@ -64,7 +64,7 @@ pub(crate) fn judge_majority(case: &TestCase, history: &History) -> Option<Judge
 
 /// Nothing if the system need not recover.
 pub(crate) fn expectation_after_faults(case: &TestCase, history: &History) -> Option<Expectation> {
-    if case.workload.properties().runs_test_commands || destructive_fault(case, history).is_some() {
+    if case.workload.runs_test_commands || destructive_fault(case, history).is_some() {
         return None;
     }
     let (checks, mut expected) = (case.checks(), expectation_of_service(case));
@@ -80,7 +80,7 @@ pub(crate) fn expectation_after_faults(case: &TestCase, history: &History) -> Op
 pub(crate) fn expectation_of_service(case: &TestCase) -> Expectation {
     let (recover_within, mut expected) = (case.checks().recover_within, Expectation::default());
     (expected.reads, expected.nodes) = (case.workload.looks, case.client_nodes().into());
-    expected.accepts_refusals = case.workload.properties().accepts_refusals;
+    expected.accepts_refusals = case.workload.accepts_refusals;
     expected.is_binding = case.is_simulated() || recover_within.is_some();
     let by_default = if case.is_simulated() { CONFIRMED_AFTER } else { SUSPECTED_AFTER };
     expected.deadline = recover_within.unwrap_or(by_default);

@@ -27,7 +27,7 @@ pub fn requirements(
     plan: &[PlannedFault],
     checks: &Checks,
 ) -> Option<Requirements> {
-    let model = case.workload.properties().data_model?;
+    let model = case.workload.data_model?;
     let skews_clocks = |planned: &PlannedFault| {
         matches!(planned.does, Fault::Clocks { .. } | Fault::WallClocks { .. })
     };

@@ -97,7 +97,7 @@ impl Watch {
         let live = questions.iter().filter_map(|question| question.watch(bytes_max)).collect();
         let is_asked_again = |question: &Question| {
             question.watch(0).is_none()
-                && (question.holds_of_the_whole() || case.workload.properties().has_scans)
+                && (question.holds_of_the_whole() || case.workload.has_scans)
         };
         let questions: Vec<Question> = questions.into_iter().filter(is_asked_again).collect();
         let again = (!questions.is_empty()).then(|| Again {

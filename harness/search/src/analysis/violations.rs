@@ -73,7 +73,7 @@ impl Observation {
         {
             return crashes;
         }
-        let model = self.case.workload.properties().data_model;
+        let model = self.case.workload.data_model;
         let reads_are_current = run_checks::CURRENT_READS.contains(&self.case.claim);
         let checks = self.case.checks();
         let can_show_loss = !self.case.runs_in_memory()

@@ -211,7 +211,7 @@ fn check_names<'a>() -> impl Iterator<Item = &'a str> {
         .map(|it| it.name)
         .chain(models)
         .chain([checkers::audit::CHECKER, PANIC])
-        .chain(workloads::added::all().flat_map(|it| it.workload.checkers).copied())
+        .chain(workloads::added::all().flat_map(|it| it.checkers).copied())
         .map(|it| it as &str)
 }
 

@@ -45,7 +45,7 @@ impl Admission {
         // The file's rate is only a ceiling, since lighter cases are cheaper and allow bursts.
         let has_ceiling = flags.extract_if(.., |it| it == "rate").count() > 0;
         // A service has a rate of its own, above which it would only build a backlog.
-        flags.extend(case.workload.properties().submits_values.then(|| "rate".to_owned()));
+        flags.extend(case.workload.submits_values.then(|| "rate".to_owned()));
         flags.extend(given.names().into_iter().map(|it| it.replace('_', "-")));
         let options = base.spec.options.iter().filter_map(|it| Some(it.split_once('=')?.0));
         flags.extend(options.filter(|it| case.workload.has(it)).map(String::from));

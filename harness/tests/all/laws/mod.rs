@@ -61,7 +61,7 @@ fn sabotaged_cases(sabotage: Sabotage, seed: u64, flags: &str) -> Vec<TestCase> 
         let hosts =
             Vec::from_iter(correct_systems().filter(|it| it.1.interface == workload.interface));
         let fitting = hosts.iter().filter(|it| {
-            it.1.name == workload.name || workload.uses_revisions() || workload.uses_ranges()
+            it.1.name == workload.name || workload.has_subscriptions || workload.has_scans
         });
         let (target, host) = fitting
             .clone()

@@ -97,13 +97,13 @@ impl Sabotage {
             // The others have too few successes of one function on every node, or refuse by design.
             Self::FailsHalf => {
                 matches!(workload.interface, Counter | Ids | Kv | Log | Set)
-                    && !workload.uses_revisions()
+                    && !workload.has_subscriptions
             }
             Self::Mismatches => workload.name == "register",
             // The others have no keys, or their probes come from the workload.
             Self::RefusesSomeKeys => {
                 matches!(workload.interface, Consensus | Counter | Kv | Log | Queue | Set)
-                    && !workload.uses_revisions()
+                    && !workload.has_subscriptions
             }
             // A queue is drained, and a generator of ids has no reads.
             Self::Freezes => !matches!(workload.interface, Ids | Queue),
@@ -114,7 +114,7 @@ impl Sabotage {
                 matches!(workload.interface, Bank | Counter | Log | Queue)
                     || workload.name == "list-append"
             }
-            Self::StopsDelivering => workload.uses_revisions(),
+            Self::StopsDelivering => workload.has_subscriptions,
         }
     }
 
@@ -161,7 +161,7 @@ impl System for Sabotaged {
     }
 
     fn has(&self, f: &str) -> bool {
-        !(self.workload.uses_revisions() || self.workload.uses_ranges())
+        !(self.workload.has_subscriptions || self.workload.has_scans)
             || !self.workload.does_without(f)
     }
 

@@ -21,6 +21,7 @@ use targets_clients::roles::{Proxy, Role, Topology};
 use targets_clients::user_workload::{self, UserWorkload};
 use targets_core::interfaces::Interface;
 use targets_core::node_settings::{NodeSettings, REJOINED, UPGRADED};
+use targets_core::static_names::static_name;
 use targets_core::user_input::unknown_name;
 use targets_kubernetes::PodSelector;
 use targets_ssh::Running;
@@ -262,8 +263,7 @@ impl SystemFile {
         let mut client = self.direct_client();
         for (name, operation) in self.expanded_workload().into_iter().flat_map(|it| it.operations) {
             if let Some(request) = operation.http_operation() {
-                // A process reads few files.
-                client.default_operation(name.leak(), request);
+                client.default_operation(static_name(&name), request);
             }
         }
         client

@@ -21,15 +21,12 @@ use targets_core::seed::{Seed, Stream};
 
 /// What people are told of it, and who judges it.
 pub const WORKLOAD: Workload = Workload {
-    name: "bank",
     about: "transfers between accounts and reads of all balances; then a final read",
-    interface: Interface::Bank,
     functions: &[READ, TRANSFER],
     looks: &[READ],
     checkers: &["bank"],
-    options: &[],
-    build,
     questions: |_| vec![Question::Invariant(Invariant::Bank, invariants::Options::default())],
+    ..Workload::new("bank", Interface::Bank, build)
 };
 
 const READ: &str = "read";

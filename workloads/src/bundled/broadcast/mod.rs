@@ -15,15 +15,12 @@ use targets_core::seed::{Seed, Stream};
 
 /// What people are told of it, and who judges it.
 pub const WORKLOAD: Workload = Workload {
-    name: "broadcast",
     about: "broadcasts each message through one node; then reads the messages of every node",
-    interface: Interface::Broadcast,
     functions: &["broadcast", "read"],
     looks: &["read"],
     checkers: &["broadcast"],
-    options: &[],
-    build,
     questions: |_| vec![Question::Invariant(Invariant::Broadcast, Options::default())],
+    ..Workload::new("broadcast", Interface::Broadcast, build)
 };
 
 /// The rate is lowered so that a run has about so many messages at most: one answer holds them all.

@@ -29,9 +29,7 @@ use targets_core::seed::Seed;
 
 /// What people are told of it, and who judges it.
 pub const WORKLOAD: Workload = Workload {
-    name: "commands",
     about: "the system's own test commands, scheduled by their name prefixes",
-    interface: Interface::Commands,
     functions: &[RUN],
     looks: &[RUN],
     checkers: &["commands"],
@@ -55,8 +53,10 @@ pub const WORKLOAD: Workload = Workload {
             about: "The command that runs after the faults.",
         },
     ],
-    build,
     questions: |_| vec![Question::Own(judge::judge)],
+    claim: Some("{target} passes its own test commands"),
+    runs_test_commands: true,
+    ..Workload::new("commands", Interface::Commands, build)
 };
 
 fn build(settings: &Settings, seed: Seed) -> Result<Phases, SettingsError> {

@@ -28,18 +28,15 @@ use targets_core::seed::{Seed, Stream};
 
 /// What people are told of it, and who judges it.
 pub const WORKLOAD: Workload = Workload {
-    name: "commit",
     about: "transactions across all nodes, some of which vote no; then queries every node for each \
             decision",
-    interface: Interface::Commit,
     functions: &[VOTE, DECIDE, OUTCOME],
     looks: &[DECIDE],
     checkers: &["atomic-commit"],
-    options: &[],
-    build,
     questions: |_| {
         vec![Question::Invariant(Invariant::AtomicCommit, invariants::Options::default())]
     },
+    ..Workload::new("commit", Interface::Commit, build)
 };
 
 const VOTE: &str = "vote";

@@ -18,16 +18,14 @@ use targets_core::seed::{Seed, Stream};
 
 /// What people are told of it, and who judges it.
 pub const WORKLOAD: Workload = Workload {
-    name: "consensus",
     about: "clients concurrently propose different values for a key, others learn the decision; \
             then a final learn of every key",
-    interface: Interface::Consensus,
     functions: &[PROPOSE, LEARN],
     looks: &[LEARN],
     checkers: &["linearizable"],
     options: &[WorkloadOption::KEYS],
-    build,
     questions: |_| vec![Question::Linearizable(Object::Consensus)],
+    ..Workload::new("consensus", Interface::Consensus, build)
 };
 
 /// The function that lets something be decided.

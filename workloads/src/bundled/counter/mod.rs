@@ -21,9 +21,7 @@ const STEP_MAX: u64 = 100;
 
 /// What people are told of it, and who judges it.
 pub const WORKLOAD: Workload = Workload {
-    name: "counter",
     about: "adds to and reads a rotating set of counters; then a final read of each",
-    interface: Interface::Counter,
     functions: &["add", "read"],
     looks: &["read"],
     checkers: &["linearizable", "counter"],
@@ -38,13 +36,13 @@ pub const WORKLOAD: Workload = Workload {
             about: "The values to add; use positive for a grow-only counter.",
         },
     ],
-    build,
     questions: |_| {
         vec![
             Question::Linearizable(Object::Counter),
             Question::Invariant(Invariant::Counter, Options::default()),
         ]
     },
+    ..Workload::new("counter", Interface::Counter, build)
 };
 
 fn build(settings: &Settings, seed: Seed) -> Result<Phases, SettingsError> {

@@ -16,12 +16,8 @@ use targets_core::seed::{Seed, Stream};
 
 /// What people are told of it, and who judges it.
 pub const WORKLOAD: Workload = Workload {
-    name: "custom",
     about: "operations defined in the system file, checked by views or by your own program",
-    // Like test commands, they mean nothing to Tribunal.
-    interface: Interface::Commands,
     functions: &[ANY_OPERATION],
-    looks: &[],
     checkers: &["custom"],
     options: &[
         WorkloadOption::KEYS,
@@ -64,8 +60,13 @@ pub const WORKLOAD: Workload = Workload {
             about: "Further fields of answers that views do not compare.",
         },
     ],
-    build,
     questions: |_| vec![Question::Own(checkers::user_checker::check)],
+    claim: Some("{target} passes its own checker"),
+    has_user_operations: true,
+    has_lasting_conflicts: true,
+    has_varying_refusals: true,
+    // Like test commands, they mean nothing to Tribunal.
+    ..Workload::new("custom", Interface::Commands, build)
 };
 
 /// The pause before a final operation is tried again.

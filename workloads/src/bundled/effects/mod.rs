@@ -22,11 +22,8 @@ const REPEATS: WorkloadOption = WorkloadOption {
 
 /// Its description and its checker.
 pub const WORKLOAD: Workload = Workload {
-    name: "effects",
     about: "unique requests to a service, whose effects must not be lost or duplicated",
-    interface: Interface::Commands,
     functions: &[SUBMIT],
-    looks: &[],
     checkers: &[CHECKER],
     options: &[
         WorkloadOption {
@@ -37,8 +34,11 @@ pub const WORKLOAD: Workload = Workload {
         },
         REPEATS,
     ],
-    build,
     questions: |_| vec![Question::Own(check)],
+    claim: Some("the requests to {target} have the expected effects"),
+    submits_values: true,
+    accepts_refusals: false,
+    ..Workload::new("effects", Interface::Commands, build)
 };
 
 fn build(settings: &Settings, seed: Seed) -> Result<Phases, SettingsError> {

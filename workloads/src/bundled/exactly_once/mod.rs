@@ -15,16 +15,14 @@ use targets_core::seed::{Seed, Stream};
 
 /// What people are told of it, and who judges it.
 pub const WORKLOAD: Workload = Workload {
-    name: "exactly-once",
     about: "transactions that consume records as one group and produce others; then a final read \
             of every key",
-    interface: Interface::Topic,
     functions: &["txn", "poll"],
     looks: &["poll"],
     checkers: &["exactly-once"],
     options: &[WorkloadOption::KEYS, WorkloadOption::OPS_PER_KEY, WorkloadOption::DISTRIBUTION],
-    build,
     questions: |_| vec![Question::Own(|claim, history, _| check_exactly_once(claim, history))],
+    ..Workload::new("exactly-once", Interface::Topic, build)
 };
 
 /// The most sends of a transaction. It takes two to tear one; more only make evidence longer.

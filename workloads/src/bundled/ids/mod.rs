@@ -11,15 +11,12 @@ use targets_core::seed::Seed;
 
 /// What people are told of it, and who judges it.
 pub const WORKLOAD: Workload = Workload {
-    name: "ids",
     about: "generates unique ids; then some more after the faults are healed",
-    interface: Interface::Ids,
     functions: &["generate"],
     looks: &["generate"],
     checkers: &["unique-ids"],
-    options: &[],
-    build,
     questions: |_| vec![Question::Invariant(Invariant::UniqueIds, Options::default())],
+    ..Workload::new("ids", Interface::Ids, build)
 };
 
 /// So many ids are asked for in the end: whoever forgot during the last fault what it had given

@@ -10,13 +10,13 @@ use targets_core::interfaces::txn::Micro;
 
 /// What people are told of it, and who judges it.
 pub const WORKLOAD: Workload = Workload {
-    name: "list-append",
     about: "transactions that append to and read lists; then a final read of every list",
-    interface: Interface::Txn,
     functions: &["txn"],
     looks: &["txn"],
     checkers: &["transactions"],
     options: &[WorkloadOption::KEYS, WorkloadOption::OPS_PER_KEY, WorkloadOption::DISTRIBUTION],
-    build: |settings, seed| txns::phases(settings, seed, Micro::Append),
     questions: |_| vec![Question::Transactions(Kind::ListAppend)],
+    ..Workload::new("list-append", Interface::Txn, |settings, seed| {
+        txns::phases(settings, seed, Micro::Append)
+    })
 };

@@ -41,16 +41,14 @@ use targets_core::seed::{Seed, Stream};
 
 /// What people are told of it, and who judges it.
 pub const WORKLOAD: Workload = Workload {
-    name: "lock",
     about: "clients acquire locks, update the guarded value, renew and release; some stall or \
             never release",
-    interface: Interface::Lock,
     functions: &["acquire", "renew", "release", "write", "read"],
     looks: &["read"],
     checkers: &["fenced-locks"],
     options: &[WorkloadOption::KEYS],
-    build,
     questions: |_| vec![Question::OfClaim(of_claim)],
+    ..Workload::new("lock", Interface::Lock, build)
 };
 
 /// What a claim promises of locks.

@@ -16,15 +16,13 @@ use targets_core::seed::{Seed, Stream};
 
 /// What people are told of it, and who judges it.
 pub const WORKLOAD: Workload = Workload {
-    name: "log",
     about: "appends to and polls a rotating set of logs; then reads each to its end",
-    interface: Interface::Log,
     functions: &["append", "poll"],
     looks: &["poll"],
     checkers: &["linearizable"],
     options: &[WorkloadOption::KEYS, WorkloadOption::OPS_PER_KEY, WorkloadOption::DISTRIBUTION],
-    build,
     questions: |_| vec![Question::Linearizable(Object::Log)],
+    ..Workload::new("log", Interface::Log, build)
 };
 
 /// What is remembered of a log.

@@ -23,18 +23,16 @@ const OPS_PER_GROUP: (u32, u32) = (10, 20);
 
 /// What people are told of it, and who judges it.
 pub const WORKLOAD: Workload = Workload {
-    name: "long-fork",
     about: "writes registers once and reads them in groups; then a final read of every group",
-    interface: Interface::Txn,
     functions: &["txn"],
     looks: &["txn"],
     checkers: &["long-fork"],
     options: &[WorkloadOption::KEYS],
-    build,
     questions: |_| {
         let options = Options { group_size: Some(GROUP as u32), ..Options::default() };
         vec![Question::Invariant(Invariant::LongFork, options)]
     },
+    ..Workload::new("long-fork", Interface::Txn, build)
 };
 
 fn build(settings: &Settings, seed: Seed) -> Result<Phases, SettingsError> {

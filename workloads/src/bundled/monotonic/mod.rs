@@ -20,15 +20,13 @@ use targets_core::seed::{Seed, Stream};
 
 /// What people are told of it, and who judges it.
 pub const WORKLOAD: Workload = Workload {
-    name: "monotonic",
     about: "increases and reads a rotating set of registers; then a final read of each",
-    interface: Interface::Kv,
     functions: &["read", "write", "cas"],
     looks: &["read"],
     checkers: &["monotonic"],
     options: &[WorkloadOption::KEYS, WorkloadOption::OPS_PER_KEY, WorkloadOption::DISTRIBUTION],
-    build,
     questions: |_| vec![Question::Invariant(Invariant::Monotonic, Options::default())],
+    ..Workload::new("monotonic", Interface::Kv, build)
 };
 
 /// What is known of a register.

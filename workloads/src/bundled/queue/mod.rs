@@ -19,15 +19,13 @@ use targets_core::seed::{Seed, Stream};
 
 /// What people are told of it, and who judges it.
 pub const WORKLOAD: Workload = Workload {
-    name: "queue",
     about: "enqueues to and dequeues from a rotating set of queues; then drains each",
-    interface: Interface::Queue,
     functions: &["enqueue", "dequeue"],
     looks: &["dequeue"],
     checkers: &["linearizable"],
     options: &[WorkloadOption::KEYS, WorkloadOption::OPS_PER_KEY, WorkloadOption::DISTRIBUTION],
-    build,
     questions: |_| vec![Question::Linearizable(Object::FifoQueue)],
+    ..Workload::new("queue", Interface::Queue, build)
 };
 
 fn build(settings: &Settings, seed: Seed) -> Result<Phases, SettingsError> {

@@ -28,9 +28,7 @@ const REVERSED_SCANS: WorkloadOption = WorkloadOption {
 
 /// Its description and its checkers.
 pub const WORKLOAD: Workload = Workload {
-    name: "ranges",
     about: "registers with deletes, scans and atomic batches; then a final read and scan of each key",
-    interface: Interface::Kv,
     functions: &["read", "write", "cas", DELETE, SCAN, BATCH],
     looks: &["read", SCAN],
     checkers: &["linearizable", CHECKER],
@@ -41,8 +39,9 @@ pub const WORKLOAD: Workload = Workload {
         WorkloadOption::WITHOUT,
         REVERSED_SCANS,
     ],
-    build,
     questions: |_| vec![Question::Own(check_by_default)],
+    has_scans: true,
+    ..Workload::new("ranges", Interface::Kv, build)
 };
 
 /// A run has claims of its own, which such a question cannot carry.

@@ -27,10 +27,8 @@ use targets_core::seed::{Seed, Stream};
 
 /// What people are told of it, and who judges it.
 pub const WORKLOAD: Workload = Workload {
-    name: "register",
     about: "reads, writes and compare-and-sets on a rotating set of keys; then a final read of \
             each",
-    interface: Interface::Kv,
     functions: &[READ, WRITE, CAS],
     looks: &[READ],
     checkers: &["linearizable"],
@@ -45,8 +43,8 @@ pub const WORKLOAD: Workload = Workload {
             about: "Relative weights of reads, writes and compare-and-sets.",
         },
     ],
-    build,
     questions: |_| vec![Question::Linearizable(Object::CasRegister)],
+    ..Workload::new("register", Interface::Kv, build)
 };
 
 fn build(settings: &Settings, seed: Seed) -> Result<Phases, SettingsError> {

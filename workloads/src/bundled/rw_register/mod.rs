@@ -9,13 +9,13 @@ use targets_core::interfaces::txn::Micro;
 
 /// What people are told of it, and who judges it.
 pub const WORKLOAD: Workload = Workload {
-    name: "rw-register",
     about: "transactions that write and read registers; then a final read of every register",
-    interface: Interface::Txn,
     functions: &["txn"],
     looks: &["txn"],
     checkers: &["transactions"],
     options: &[WorkloadOption::KEYS, WorkloadOption::OPS_PER_KEY, WorkloadOption::DISTRIBUTION],
-    build: |settings, seed| txns::phases(settings, seed, Micro::Write),
     questions: |_| vec![Question::Transactions(Kind::RwRegister)],
+    ..Workload::new("rw-register", Interface::Txn, |settings, seed| {
+        txns::phases(settings, seed, Micro::Write)
+    })
 };

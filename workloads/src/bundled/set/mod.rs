@@ -16,18 +16,16 @@ use targets_core::seed::{Seed, Stream};
 
 /// What people are told of it, and who judges it.
 pub const WORKLOAD: Workload = Workload {
-    name: "set",
     about: "adds elements to sets and reads them, rotating keys; then a final read of each",
-    interface: Interface::Set,
     functions: &["add", "read"],
     looks: &["read"],
     checkers: &["linearizable", "set-full"],
     options: &[WorkloadOption::KEYS, WorkloadOption::OPS_PER_KEY, WorkloadOption::DISTRIBUTION],
-    build,
     questions: |_| {
         let options = Options { linearizable: true, ..Options::default() };
         vec![Question::Linearizable(Object::Set), Question::Invariant(Invariant::SetFull, options)]
     },
+    ..Workload::new("set", Interface::Set, build)
 };
 
 fn build(settings: &Settings, seed: Seed) -> Result<Phases, SettingsError> {

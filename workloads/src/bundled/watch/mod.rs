@@ -20,15 +20,18 @@ const RESTARTS: WorkloadOption =
 
 /// Its description and its checker.
 pub const WORKLOAD: Workload = Workload {
-    name: "watch",
     about: "changes and watches keys with revisions; then every watch has to catch up",
-    interface: Interface::Kv,
     functions: FUNCTIONS,
     looks: READS,
     checkers: &[CHECKER],
     options: &[WorkloadOption::KEYS, WorkloadOption::DISTRIBUTION, DELETES, COMPACTIONS, RESTARTS],
-    build,
     questions: |_| vec![Question::OfClaim(question)],
+    data_model: None,
+    why_not_rewindable: Some("revisions and leases differ after a rewind"),
+    has_subscriptions: true,
+    has_sessions: true,
+    has_varying_refusals: true,
+    ..Workload::new("watch", Interface::Kv, build)
 };
 
 const fn frequency(name: &'static str, about: &'static str) -> WorkloadOption {

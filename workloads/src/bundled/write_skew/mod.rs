@@ -24,10 +24,8 @@ use targets_core::seed::Seed;
 
 /// What people are told of it, and who judges it.
 pub const WORKLOAD: Workload = Workload {
-    name: "write-skew",
     about: "a long and a short transaction that each read what the other writes, with many in \
             between",
-    interface: Interface::Txn,
     functions: &["txn"],
     looks: &["txn"],
     checkers: &["transactions"],
@@ -38,8 +36,8 @@ pub const WORKLOAD: Workload = Workload {
         about: "Transactions that complete between the end of the short one and the end of the \
                 long one.",
     }],
-    build,
     questions: |_| vec![Question::Transactions(Kind::ListAppend)],
+    ..Workload::new("write-skew", Interface::Txn, build)
 };
 
 /// The key that all others read. It is written once.

@@ -306,9 +306,7 @@ impl<'a> Branch<'a> {
     fn read_keys(&mut self, driver: &mut dyn NodeDriver, stop: &dyn Fn() -> bool) -> bool {
         let probes = self.probes;
         let first_key = |read: &Op| match RangeRequest::of(read) {
-            Some(RangeRequest::Scan(from, _)) if probes.case.workload.properties().has_scans => {
-                Some(from)
-            }
+            Some(RangeRequest::Scan(from, _)) if probes.case.workload.has_scans => Some(from),
             _ => read.key,
         };
         let last_key = self.last_key.max(probes.reads.iter().filter_map(|read| read.key).min());

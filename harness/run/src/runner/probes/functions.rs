@@ -135,7 +135,7 @@ impl FunctionProbes {
                 served.nodes,
                 examples.collect(),
             );
-            if length.is_some() || !case.workload.properties().has_varying_refusals {
+            if length.is_some() || !case.workload.has_varying_refusals {
                 whole.baseline = Some(served.baseline).filter(|it| it.is_comparable());
                 uncompared.extend(whole.baseline.is_none().then(|| function.to_owned()));
             }

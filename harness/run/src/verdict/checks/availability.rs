@@ -18,9 +18,7 @@ pub(super) fn liveness(run: &Run<'_>) -> Option<Finding> {
 
 pub(super) fn progress(run: &Run<'_>) -> Option<Finding> {
     // Test commands run for as long as they like.
-    let case = run
-        .case
-        .filter(|it| !it.workload.properties().runs_test_commands && !it.has_listed_calls())?;
+    let case = run.case.filter(|it| !it.workload.runs_test_commands && !it.has_listed_calls())?;
     let deadline =
         run.settings.recover_within.filter(|_| stopped_by_damage(case, run.history).is_empty());
     let recovery_ms = deadline.map(|time| time.as_millis() as u64);
@@ -33,7 +31,7 @@ pub(super) fn progress(run: &Run<'_>) -> Option<Finding> {
     // Random arguments make any share of the calls fail.
     let generated = if case.compares_views() { 0 } else { u64::from(rate_per_s) * main_ms / 1000 };
     let planned = case.operations.as_ref().map_or(generated, |script| script.len() as u64);
-    let check = if case.workload.properties().has_lasting_conflicts {
+    let check = if case.workload.has_lasting_conflicts {
         progress::check_with_conflicts
     } else {
         progress::check

@@ -19,12 +19,11 @@ pub(crate) const SYNCING: &str = "syncing";
 
 /// The results of the workload's own checkers.
 pub(super) fn judge_workload(run: &Run<'_>, with_budget: WithBudget<'_>) -> Vec<Finding> {
-    let properties = run.claims.workload.properties();
-    let own =
-        workloads::added::find(run.claims.workload.name).into_iter().flat_map(|it| &it.checkers);
+    let own = run.claims.workload.own_checks.iter();
     let own = own.map(|check| (with_budget(&|budget| check(run.history, budget)), Basis::Records));
     let declared = run.case.and_then(|it| it.system.configuration?.description.workload.as_ref());
-    if properties.has_user_operations && declared.is_some_and(|it| it.checker.is_missing()) {
+    if run.claims.workload.has_user_operations && declared.is_some_and(|it| it.checker.is_missing())
+    {
         return own.collect();
     }
     let may_lag = [EVENTUAL, "convergence"].contains(&run.claims.claim)
@@ -46,7 +45,7 @@ fn describe_claim(run: &Run<'_>) -> String {
     // With `--claim`, it is the user who makes the promise.
     let claims =
         if run.case.is_some_and(|it| it.spec.claim.is_some()) { "is checked as" } else { "claims" };
-    match workload.properties().claim {
+    match workload.claim {
         Some(sentence) => sentence.replace("{target}", target),
         None => format!("{target} {claims} {} {}", with_article(claim), workload.interface.name()),
     }
@@ -61,7 +60,7 @@ pub(crate) fn judge_model(
     backlog: Option<&str>,
     give_budget: WithBudget<'_>,
 ) -> Vec<Judgement> {
-    if claims.workload.properties().has_scans {
+    if claims.workload.has_scans {
         let has_atomic_scans = claims.settings.option(ATOMIC_SCANS) == Some("true");
         let claims = &ranges::Claims { sentence, model: claims.claim, has_atomic_scans };
         return ranges::check(claims, history, give_budget);
@@ -137,6 +136,6 @@ pub(super) fn effects(run: &Run<'_>) -> Option<Finding> {
 }
 
 pub(super) fn integrity(run: &Run<'_>) -> Option<Finding> {
-    (!run.case?.workload.properties().runs_test_commands)
+    (!run.case?.workload.runs_test_commands)
         .then(|| (checkers_core::integrity::check(run.history), Basis::Answers))
 }

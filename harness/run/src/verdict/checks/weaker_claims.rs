@@ -15,8 +15,7 @@ pub(super) fn strongest_that_held(run: &Run<'_>, with_budget: WithBudget<'_>) ->
     let RunClaims { workload, claim, .. } = *run.claims;
     let mut candidates = harness_config::claim::alternatives(workload.interface, claim);
     // For scans, only the checks of the final state decide these.
-    candidates
-        .retain(|it| !workload.properties().has_scans || ![EVENTUAL, "convergence"].contains(it));
+    candidates.retain(|it| !workload.has_scans || ![EVENTUAL, "convergence"].contains(it));
     candidates.first()?;
     let with_small_budget: WithBudget<'_> = &|check| {
         with_budget(&|budget| check(&Budget { configurations_max: CONFIGURATIONS_MAX, ..*budget }))

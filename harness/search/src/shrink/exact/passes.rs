@@ -235,7 +235,7 @@ impl ExactShrinker<'_> {
             evidence(None),
         ];
         // A user's checker may take a missing final read for lost data.
-        let keeps_reads = self.best().case.workload.properties().has_user_operations;
+        let keeps_reads = self.best().case.workload.has_user_operations;
         let is_fixed = |op: &ScriptedOp| keeps_reads && op.part == RunPart::FinalReads;
         let cases: Vec<TestCase> = fewer
             .into_iter()
