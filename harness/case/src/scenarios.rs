@@ -8,9 +8,9 @@ use harness_config::toml_error::Location;
 use nemesis::fault::Need;
 use nemesis::registry::{FaultSelection, FaultType};
 use nemesis::scenario::{Audit, Roster, Scenario, schedule};
-use std::io::Read;
 use std::path::Path;
 use targets_core::environment::Capabilities;
+use targets_core::user_input::read_settings_file_up_to;
 
 const FILE_BYTES_MAX: u64 = 100 << 10;
 
@@ -218,16 +218,6 @@ pub(super) fn is_path(value: &str) -> bool {
 
 /// The text of a scenario's file. It becomes an argument of other processes, which limits its size.
 fn read(path: &str) -> Result<String, Failure> {
-    let mut text = String::new();
-    let read = std::fs::File::open(path)
-        .and_then(|it| it.take(FILE_BYTES_MAX + 1).read_to_string(&mut text));
-    match read {
-        Ok(bytes) if bytes as u64 > FILE_BYTES_MAX => {
-            Err(Failure::Usage(format!("--scenario {path} is larger than 100 KiB")))
-        }
-        Ok(_) => Ok(text.trim_start_matches('\u{feff}').to_owned()),
-        Err(error) => {
-            Err(Failure::Usage(format!("--scenario {path} cannot be read as UTF-8 text: {error}")))
-        }
-    }
+    read_settings_file_up_to(path, FILE_BYTES_MAX)
+        .map_err(|error| Failure::Usage(format!("--scenario {path} cannot be read: {error}")))
 }

@@ -4,9 +4,10 @@ use harness_case::CaseDraft;
 use harness_case::backends::ssh;
 use harness_case::cli::InventoryArgs;
 use harness_config::exit::{Ending, Failure};
+use targets_core::user_input::read_settings_file;
 
 pub(super) fn inventory(args: &InventoryArgs) -> Result<Ending, Failure> {
-    let text = harness_config::text_file::read(&args.hosts).unwrap_or_default();
+    let text = read_settings_file(&args.hosts).unwrap_or_default();
     if !text.parse::<toml::Table>().is_ok_and(|table| table.contains_key("system")) {
         return ssh::inventory(&args.hosts, args.dry_run, None);
     }

@@ -14,7 +14,7 @@ mod spec;
 pub mod sys;
 pub mod system_file;
 pub mod terminal;
-pub mod text_file;
+
 pub mod toml_error;
 pub mod values;
 

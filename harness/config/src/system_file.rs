@@ -14,6 +14,7 @@ use std::path::{Path, PathBuf};
 use targets_bundled::catalogue::{self, Interface, Target};
 use targets_clients::description::Start;
 use targets_clients::drivers::{ClientDriver, ConfigError, SqlForms};
+use targets_core::user_input::read_settings_file;
 use targets_system_file::{ExternalSystem, SystemConfig, SystemFile};
 
 /// What a description is called where nothing else is said.
@@ -138,7 +139,7 @@ pub fn is_path(argument: &str) -> bool {
 pub fn load(path: &Path) -> Result<SystemConfig, Failure> {
     let file = file_of(path);
     let shown = file.display();
-    let text = &targets_core::user_input::read_settings_file(&file).map_err(|error| {
+    let text = &read_settings_file(&file).map_err(|error| {
         Failure::Usage(format!(
             "{shown} cannot be read: {error}\nto create one: tribunal init\nfor a bundled system: \
              tribunal list targets\nfor an Antithesis test directory: tribunal run --antithesis DIR"
@@ -187,7 +188,7 @@ fn file_of(path: &Path) -> PathBuf {
 /// The first line of a file in which this word stands outside of a comment, with a mark below the
 /// word; empty if there is none.
 pub fn excerpt(path: &Path, word: &str) -> String {
-    let text = crate::text_file::read(file_of(path)).unwrap_or_default();
+    let text = read_settings_file(file_of(path)).unwrap_or_default();
     let is_of_word = |c: char| c.is_alphanumeric() || "-_".contains(c);
     let is_it = |at: &usize| {
         let before = text[..*at].rsplit('\n').next().unwrap_or_default();
@@ -203,7 +204,7 @@ pub fn excerpt(path: &Path, word: &str) -> String {
 
 /// The same for the value that these keys and positions lead to, or as far as they lead.
 pub fn excerpt_of_key(path: &Path, keys: &[String]) -> String {
-    let text = crate::text_file::read(file_of(path)).unwrap_or_default();
+    let text = read_settings_file(file_of(path)).unwrap_or_default();
     let Ok(table) = toml::de::DeTable::parse(&text) else { return String::new() };
     let root = toml::de::DeValue::Table(table.into_inner());
     let (mut value, mut span) = (&root, None);

@@ -1,5 +1,7 @@
 //! Small parts of what users type, for every crate that reads some: durations and mistyped names.
 
+use std::io::{self, Read};
+use std::path::Path;
 use std::time::Duration;
 
 const DURATION_MAX: Duration = Duration::from_secs(24 * 60 * 60);
@@ -37,19 +39,42 @@ pub fn parse_duration(text: &str) -> Result<Duration, DurationError> {
     }
 }
 
+/// The size of the largest settings file, unless its kind has another limit.
+const SETTINGS_BYTES_MAX: u64 = 1 << 20;
+
 /// Reads a file that a person has written, without its byte order mark.
 ///
 /// # Errors
 /// It cannot be read as UTF-8 text, or is larger than 1 MiB.
-pub fn read_settings_file(path: &std::path::Path) -> std::io::Result<String> {
-    use std::io::{Error, Read};
-    const BYTES_MAX: u64 = 1 << 20;
+pub fn read_settings_file(path: impl AsRef<Path>) -> io::Result<String> {
+    read_settings_file_up_to(path, SETTINGS_BYTES_MAX)
+}
+
+/// The same with another limit, which is a multiple of 1 KiB.
+///
+/// # Errors
+/// It cannot be read as UTF-8 text, or is too large.
+pub fn read_settings_file_up_to(path: impl AsRef<Path>, bytes_max: u64) -> io::Result<String> {
     let mut bytes = Vec::new();
-    if std::fs::File::open(path)?.take(BYTES_MAX + 1).read_to_end(&mut bytes)? as u64 > BYTES_MAX {
-        return Err(Error::other("it is larger than 1 MiB"));
+    std::fs::File::open(path)?.take(bytes_max + 1).read_to_end(&mut bytes)?;
+    if bytes.len() as u64 > bytes_max {
+        let limit = match bytes_max >> 20 {
+            0 => format!("{} KiB", bytes_max >> 10),
+            mebibytes => format!("{mebibytes} MiB"),
+        };
+        return Err(io::Error::new(
+            io::ErrorKind::FileTooLarge,
+            format!("it is larger than {limit}"),
+        ));
     }
-    let text = String::from_utf8(bytes).map_err(|_| Error::other("it is not valid UTF-8 text"))?;
-    Ok(text.trim_start_matches('\u{feff}').to_owned())
+    // UTF-16 without a byte order mark is valid UTF-8, with a zero in every other byte.
+    match String::from_utf8(bytes) {
+        Ok(text) if !text.contains('\0') => Ok(text.trim_start_matches('\u{feff}').to_owned()),
+        _ => Err(io::Error::new(
+            io::ErrorKind::InvalidData,
+            "it is not UTF-8 text; save it as UTF-8",
+        )),
+    }
 }
 
 /// The known name that `name` is most likely a mistyping of.

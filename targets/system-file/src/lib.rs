@@ -71,7 +71,6 @@ use per_node::StartTemplate;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use std::collections::BTreeMap;
-use std::io::Read;
 use std::path::{Path, PathBuf};
 use targets_clients::description::{Ready, Speaks};
 use targets_clients::drivers::{ConfigError, Connection, SqlForms, StorableHeaders};
@@ -123,9 +122,6 @@ pub struct SystemConfig {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     start_template: Option<Box<StartTemplate>>,
 }
-
-/// The largest template of a configuration file.
-const TEMPLATE_BYTES_MAX: u64 = 1 << 20;
 
 impl SystemConfig {
     /// What a description in this folder says, with what follows from it.
@@ -262,14 +258,9 @@ impl SystemConfig {
             if self.files.contains_key(&path) {
                 continue;
             }
-            let mut text = String::new();
-            std::fs::File::open(self.folder.join(&path))
-                .and_then(|file| file.take(TEMPLATE_BYTES_MAX + 1).read_to_string(&mut text))
+            let text = targets_core::user_input::read_settings_file(self.folder.join(&path))
                 .map_err(|error| format!("{{file:{path}}} cannot be read: {error}"))?;
-            if text.len() as u64 > TEMPLATE_BYTES_MAX {
-                return Err(format!("{{file:{path}}} is larger than 1 MiB").into());
-            }
-            let text = text.trim_start_matches('\u{feff}').replace("\r\n", "\n");
+            let text = text.replace("\r\n", "\n");
             self.written.iter_mut().for_each(|it| drop(it.1.insert(path.clone(), text.clone())));
             let text = self.description.fill_settings(&text, &BTreeMap::new());
             self.description.check_template(&path, &text)?;

@@ -64,7 +64,6 @@ pub fn read(text: &str) -> Result<Vec<Test>, BadSuite> {
 /// # Errors
 /// As [`read`], and if the file does not know the profile.
 pub fn read_profile(text: &str, profile: Option<&str>) -> Result<Vec<Test>, BadSuite> {
-    let text = text.strip_prefix('\u{feff}').unwrap_or(text);
     let source = Source { text, keys: Keys::new() };
     let document = DeTable::parse(text).map_err(|error| {
         let place = error.span().unwrap_or_default();

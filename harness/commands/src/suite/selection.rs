@@ -12,6 +12,7 @@ use harness_config::terminal::screen::harmless;
 use harness_store::origin;
 use reports::suite::{Outcome, SuiteFacts, TestFacts};
 use std::collections::BTreeMap;
+use targets_core::user_input::read_settings_file;
 
 /// What is to be run, and what an earlier suite found that stays as it is.
 pub(super) struct Selection {
@@ -30,7 +31,7 @@ pub(super) struct Selection {
 /// said before the first one runs.
 pub(super) fn chosen(args: &SuiteArgs) -> Result<Selection, Failure> {
     let file = args.file.display();
-    let text = harness_config::text_file::read(&args.file).map_err(|error| {
+    let text = read_settings_file(&args.file).map_err(|error| {
         Failure::Usage(format!(
             "{file} cannot be read: {error}\nsee docs/reference/suites.md for the suite format"
         ))

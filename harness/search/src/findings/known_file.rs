@@ -16,6 +16,7 @@ use serde::Deserialize;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::{Path, PathBuf};
+use targets_core::user_input::read_settings_file;
 use toml::{Spanned, Value};
 
 /// What histories call the steps that are neither a verb nor a fault of the registry.
@@ -125,7 +126,7 @@ impl FindingFile {
     }
 
     fn read(path: &Path) -> Result<Self, Failure> {
-        let text = harness_config::text_file::read(path).map_err(|error| refusal(path, &error))?;
+        let text = read_settings_file(path).map_err(|error| refusal(path, &error))?;
         // Files that were appended to each other may have several byte order marks.
         let lines = text.split_inclusive('\n').map(|line| line.trim_start_matches('\u{feff}'));
         let text = String::from_iter(lines);

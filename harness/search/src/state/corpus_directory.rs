@@ -15,6 +15,7 @@ use serde::{Deserialize, Serialize};
 use std::fs::{self, File};
 use std::io::{self, Read};
 use std::path::{Path, PathBuf};
+use targets_core::user_input::read_settings_file_up_to;
 
 /// Format 1 differs only in the entries of a corpus, which are migrated as they are read.
 const FORMAT: u32 = 2;
@@ -159,13 +160,7 @@ impl CorpusDirectory {
     }
 
     fn read_file<T: serde::de::DeserializeOwned>(&self, file: &Path) -> Result<T, SkipReason> {
-        let mut text = String::new();
-        if File::open(file)?.take(FILE_BYTES_MAX + 1).read_to_string(&mut text)? as u64
-            > FILE_BYTES_MAX
-        {
-            return Err(SkipReason::TooLarge);
-        }
-        let text = text.trim_start_matches('\u{feff}');
+        let text = read_settings_file_up_to(file, FILE_BYTES_MAX)?;
         let header: Header = serde_json::from_slice(text.as_bytes())?;
         if !(1..=FORMAT).contains(&header.format) {
             return Err(SkipReason::OtherFormat(header.format));

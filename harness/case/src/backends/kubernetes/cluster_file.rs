@@ -4,6 +4,7 @@ use crate::backends::health::HealthCheck;
 use harness_config::exit::Failure;
 use serde::Deserialize;
 use std::path::Path;
+use targets_core::user_input::read_settings_file;
 use targets_kubernetes::Kubectl;
 use targets_ssh::Grants;
 
@@ -51,8 +52,7 @@ impl ClusterFile {
         let text = argument.unwrap_or_default();
         let usage = |why: String| Failure::Usage(format!("--on k8s:{text}: {why}"));
         if Path::new(text).extension().is_some_and(|it| it.eq_ignore_ascii_case("toml")) {
-            let contents =
-                harness_config::text_file::read(text).map_err(|it| usage(it.to_string()))?;
+            let contents = read_settings_file(text).map_err(|it| usage(it.to_string()))?;
             let path = std::path::absolute(text).map_err(|it| usage(it.to_string()))?;
             return Self::read(&contents, path.parent().unwrap_or(&path)).map_err(usage);
         }
@@ -83,7 +83,6 @@ impl ClusterFile {
     }
 
     fn read(text: &str, directory: &Path) -> Result<Self, String> {
-        let text = text.trim_start_matches('\u{feff}');
         let file: File =
             toml::from_str(text).map_err(|it| harness_config::toml_error::describe(text, &it))?;
         Ok(Self {

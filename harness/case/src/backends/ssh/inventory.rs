@@ -23,6 +23,7 @@ use serde::Deserialize;
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::path::Path;
+use targets_core::user_input::read_settings_file;
 use targets_linux::cluster::NODE_PORT;
 use targets_ssh::{DEFAULT_POLICY, Grants, HostSettings, PowerSwitch, Wanted};
 
@@ -165,11 +166,8 @@ impl Inventory {
 
     /// Whether any host has that grant. Unlike [`Self::find`], this never runs Ansible.
     pub(super) fn grants_power(argument: &str) -> bool {
-        let text = Self::is_file(argument)
-            .then(|| harness_config::text_file::read(argument).ok())
-            .flatten();
-        let file =
-            text.and_then(|it| toml::from_str::<File>(it.trim_start_matches('\u{feff}')).ok());
+        let text = Self::is_file(argument).then(|| read_settings_file(argument).ok()).flatten();
+        let file = text.and_then(|it| toml::from_str::<File>(&it).ok());
         file.is_some_and(|file| {
             let of_hosts = file.host.values().flat_map(|it| &it.faults);
             of_hosts.chain([&file.faults]).any(|it| it.contains(&Grant::Power))
@@ -218,8 +216,7 @@ impl Inventory {
                 Self::of_names(&hosts.map_err(|error| usage(error.to_string()))?)
             }
             file if Self::is_file(file) => {
-                let text = harness_config::text_file::read(file)
-                    .map_err(|error| usage(error.to_string()))?;
+                let text = read_settings_file(file).map_err(|error| usage(error.to_string()))?;
                 let file = std::path::absolute(file).map_err(|error| usage(error.to_string()))?;
                 Self::read(&text, file.parent().unwrap_or(&file)).map_err(usage)?
             }
@@ -233,7 +230,6 @@ impl Inventory {
 
     /// Paths begin at `directory`.
     fn read(text: &str, directory: &Path) -> Result<Self, String> {
-        let text = text.trim_start_matches('\u{feff}');
         let file: File = toml::from_str(text)
             .map_err(|error| harness_config::toml_error::describe(text, &error))?;
         let hosts = match (&file.ansible, file.hosts.is_empty()) {

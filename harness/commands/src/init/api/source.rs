@@ -3,7 +3,6 @@
 use super::ApiError;
 use checkers_core::history::{Datum, Op, Outcome};
 use serde_json::Value;
-use std::io::Read;
 use std::net::{SocketAddr, ToSocketAddrs};
 use std::path::Path;
 use std::time::Duration;
@@ -12,6 +11,7 @@ use targets_core::address_book::AddressBook;
 use targets_core::client::Client;
 use targets_core::interfaces::Interface;
 use targets_core::links::NodeId;
+use targets_core::user_input::read_settings_file_up_to;
 use targets_system_file::SystemFile;
 
 const DOCUMENT_BYTES_MAX: u64 = 16 << 20;
@@ -26,13 +26,7 @@ pub(super) fn read_document(path: &str) -> Result<Value, ApiError> {
     if path.contains("://") {
         return Err(ApiError::Remote);
     }
-    let (file, mut bytes) = (std::fs::File::open(path).map_err(unreadable)?, Vec::new());
-    file.take(DOCUMENT_BYTES_MAX + 1).read_to_end(&mut bytes).map_err(unreadable)?;
-    if bytes.len() as u64 > DOCUMENT_BYTES_MAX {
-        return Err(unreadable(format!("it is larger than {} MiB", DOCUMENT_BYTES_MAX >> 20)));
-    }
-    let text = str::from_utf8(&bytes).map_err(|_| unreadable("it is not valid UTF-8 text"))?;
-    let text = text.trim_start_matches('\u{feff}');
+    let text = &read_settings_file_up_to(path, DOCUMENT_BYTES_MAX).map_err(unreadable)?;
     match text.trim_start().starts_with('{') {
         true => serde_json::from_str(text).map_err(unreadable),
         false => harness_case::yaml::to_json(text).map_err(unreadable),

@@ -55,9 +55,9 @@ impl Policy {
         for file in [path.canonicalize(), std::env::current_exe()] {
             check_protected(&file.map_err(|error| unreadable(&error))?)?;
         }
-        let text = std::fs::read_to_string(path).map_err(|error| unreadable(&error))?;
-        let policy: Self = toml::from_str(text.trim_start_matches('\u{feff}'))
-            .map_err(|error| unreadable(&error.message()))?;
+        let text = targets_core::user_input::read_settings_file(path)
+            .map_err(|error| unreadable(&error))?;
+        let policy: Self = toml::from_str(&text).map_err(|error| unreadable(&error.message()))?;
         if let Some(unknown) = policy.faults.iter().find(|it| !FAULTS.contains(&it.as_str())) {
             return Err(unreadable(&format!("{unknown:?} is not one of {}", FAULTS.join(", "))));
         }
