@@ -5,7 +5,7 @@ pub use crate::workload::{
 };
 
 use crate::added;
-use crate::user_operations::{self, UserOperations};
+use crate::user_operations::UserOperations;
 use crate::{bundled, templates};
 use checkers_core::history::History;
 use checkers_core::ranges;

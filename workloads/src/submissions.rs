@@ -1,6 +1,6 @@
 //! The unique values that a workload submits to a service.
 
-use crate::workload::{Settings, SettingsError, Workload};
+use crate::workload::{Settings, SettingsError};
 use targets_core::seed::Seed;
 
 /// The option that sets the first value.

@@ -46,7 +46,7 @@ impl TestCase {
     pub fn of_record(record: &RunRecord) -> Result<Self, Failure> {
         let flags = record.arguments.get(2..);
         let flags = flags.ok_or_else(|| Failure::Usage("run.json has no command line".into()))?;
-        let mut spec = PartialSpec::parse_with_command(flags)?.complete();
+        let mut spec = PartialSpec::parse_stored(flags)?.complete();
         // The checks add reads, with which the replay would differ from the stored history.
         if record.facts.simulated && record.predates_checks() {
             spec.checks.push(CheckSetting::Disable("all".into()));
@@ -62,6 +62,7 @@ impl TestCase {
                 "{missing}: use the program that recorded the run"
             )));
         }
+        spec.checks.retain(|it| it.switch(harness_config::checks::REMOVED_CHECK).is_none());
         // The audit adds requests, with which a run of an earlier release would not replay.
         let (audit, mut facts) = (checkers::audit::CHECKER, record.facts.options.iter());
         if !facts.any(|(name, checks)| name == FACT && checks.contains(audit))

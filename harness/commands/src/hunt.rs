@@ -206,7 +206,7 @@ fn given_settings(args: &HuntArgs) -> Result<PartialSpec, Failure> {
     match own.names().into_iter().find(|it| more.names().contains(it) && !may_repeat.contains(it)) {
         Some(name) => Err(Failure::Usage(format!("--{name} is given both before and after --"))),
         None => {
-            let mut given = own.with_typed_options()?.over(more);
+            let mut given = own.with_varied_settings().over(more);
             harness_case::take_defaults_of_program(&mut given);
             Ok(given)
         }
@@ -406,7 +406,7 @@ impl Settings {
     }
 
     fn has_same_flags(&self, stored: &Subject, new: &Subject) -> bool {
-        let flags = PartialSpec::parse(&stored.flags);
+        let flags = PartialSpec::parse_stored(&stored.flags);
         flags.is_ok_and(|it| identifying_flags(it, self.base.runs_in_memory()) == new.flags)
     }
 

@@ -50,14 +50,13 @@ fn switches() -> impl Iterator<Item = &'static str> + Clone {
     checkers_core::check_table::switches().chain([checkers::audit::CHECKER])
 }
 
-const OTHER_KEYS: [&str; 13] = [
+const OTHER_KEYS: [&str; 12] = [
     "all",
     STOPS_ON_SKEW,
     ATOMIC_SCANS,
     MAJORITY,
     FIRST_START,
     SPARE_SETUP,
-    CHILD_EXITS,
     FIXTURE_RECOVERY,
     "duplicates-within",
     "converge-within",
@@ -75,8 +74,8 @@ pub const SPARE_SETUP: &str = "spare-setup";
 /// Whether a node exits on purpose when it finds the clocks too far apart.
 const STOPS_ON_SKEW: &str = "stops-on-skew";
 
-/// Released files have this key. It has no effect: a lost exit status never fails a run.
-const CHILD_EXITS: &str = "child-exits";
+/// A key without effect, which only what was stored up to 0.4.0 may have.
+pub const REMOVED_CHECK: &str = "child-exits";
 
 /// Whether an explored test has to pass again with the fixtures of its first run.
 pub const FIXTURE_RECOVERY: &str = "fixture-recovery";

@@ -1,11 +1,11 @@
 //! Settings as command-line flags: parsed into a [`PartialSpec`], and printed in commands.
 
-use super::checks::CheckSetting;
 use super::spec::{CaseSpec, DEFAULT_STORE, PartialSpec};
 use super::values::{AttemptMode, service_names};
+use crate::checks::REMOVED_CHECK;
 use crate::exit::Failure;
 use crate::terminal::preferences;
-use clap::error::ErrorKind;
+
 use clap::parser::ValueSource;
 use clap::{Arg, ArgMatches, Args, Command, FromArgMatches, ValueEnum};
 use std::time::Duration;
@@ -34,7 +34,7 @@ impl FromArgMatches for PartialSpec {
         if let Some(reads) = matches.get_one::<String>("reads") {
             given.options.get_or_insert_default().insert(0, format!("reads={reads}"));
         }
-        given.with_typed_options().map_err(|error| clap::Error::raw(ErrorKind::InvalidValue, error))
+        Ok(given.with_varied_settings())
     }
 
     fn update_from_arg_matches(&mut self, matches: &ArgMatches) -> Result<(), clap::Error> {
@@ -42,10 +42,6 @@ impl FromArgMatches for PartialSpec {
         Ok(())
     }
 }
-
-/// The released argument types have no field for these, and carry them as `--set NAME=VALUE`.
-pub const NEWER_FLAGS: [&str; 5] =
-    ["branch", "idle-rate", "value-size", "disk-model", "crash-states"];
 
 impl PartialSpec {
     /// The parser of what follows `tribunal run`.
@@ -67,7 +63,8 @@ impl PartialSpec {
     }
 
     /// The same for a stored command line, which may end with [`CaseSpec::command_words`].
-    pub fn parse_with_command(words: &[String]) -> Result<Self, Failure> {
+    pub fn parse_stored(words: &[String]) -> Result<Self, Failure> {
+        let words = &without_removed_check(words);
         let mut parts = words.splitn(2, |word| word == "--");
         let (Some(flags), Some(command @ [_, ..])) = (parts.next(), parts.next()) else {
             return Self::parse(words);
@@ -88,56 +85,38 @@ impl PartialSpec {
         Ok(Self { command, attempt, baseline, ..Self::parse(flags)? })
     }
 
-    /// Moves the values of `--set` that are no options of a target or a workload to their settings.
-    pub fn with_typed_options(mut self) -> Result<Self, Failure> {
-        let mut typed = Self::default();
+    /// Moves the values of `--set vary.NAME=VALUE` from the options to their own setting.
+    #[must_use]
+    pub fn with_varied_settings(mut self) -> Self {
         for option in self.options.take().into_iter().flatten() {
-            let varied = option.strip_prefix("vary.").and_then(|it| it.split_once('='));
-            if let Some((name, value)) = varied {
-                typed.vary.get_or_insert_default().insert(name.to_owned(), value.to_owned());
-            } else if let Some(setting) = option.strip_prefix("check.") {
-                let refuse = |error| Failure::Usage(format!("--set {option}: {error}"));
-                let setting = setting.parse::<CheckSetting>().map_err(refuse)?;
-                typed.checks.get_or_insert_default().push(setting);
-            } else if option.split_once('=').is_some_and(|(name, _)| NEWER_FLAGS.contains(&name)) {
-                typed = Self::parse([format!("--{option}")])?.over(typed);
-            } else if let Some(steps) = option.strip_prefix("scenario=") {
-                typed.scenario = Some(Some(steps.to_owned()));
-            } else if option == "events=on" {
-                typed.events = Some(true);
-            } else if option == "mark-values=on" {
-                typed.mark_values = Some(true);
-            } else if option == "opening=on" {
-                typed.opening = Some(true);
-            } else if option == "coverage=on" {
-                typed.coverage = Some(true);
-            } else if option == "restart-crashed=on" {
-                typed.restart_crashed = Some(true);
-            } else {
-                typed.options.get_or_insert_default().push(option);
+            match option.strip_prefix("vary.").and_then(|it| it.split_once('=')) {
+                Some((name, value)) => {
+                    self.vary.get_or_insert_default().insert(name.to_owned(), value.to_owned());
+                }
+                None => self.options.get_or_insert_default().push(option),
             }
         }
-        // A complete case has "no scenario" and "no events" as values, which must not win.
-        self.scenario.take_if(|steps| steps.is_none());
-        self.branch.take_if(|branches| branches.is_empty());
-        self.idle_rate.take_if(|rate| rate.is_none());
-        self.value_size.take_if(|sizes| sizes.is_none());
-        self.disk_model.take_if(|model| model.is_none());
-        self.crash_states.take_if(|count| count.is_none());
-        self.events.take_if(|records| !*records);
-        self.mark_values.take_if(|marks| !*marks);
-        self.running_project.take_if(|uses| !*uses);
-        self.safe.take_if(|is_safe| !*is_safe);
-        self.opening.take_if(|opens| !*opens);
-        self.coverage.take_if(|records| !*records);
-        self.restart_crashed.take_if(|restarts| !*restarts);
-        Ok(self.over(typed))
+        self
     }
 
     /// Its flags, without the target.
     pub fn words(&self) -> Vec<String> {
         CaseSpec { store: DEFAULT_STORE.into(), ..self.clone().complete() }.words(&self.names())
     }
+}
+
+/// Command lines that were stored up to 0.4.0 may have this setting, which had no effect.
+fn without_removed_check(words: &[String]) -> Vec<String> {
+    let is_removed = |value: &str| value.split_once('=').is_some_and(|it| it.0 == REMOVED_CHECK);
+    let mut kept: Vec<String> = Vec::new();
+    for word in words {
+        if is_removed(word) && kept.last().is_some_and(|it| it == "--check") {
+            kept.pop();
+        } else if !word.strip_prefix("--check=").is_some_and(is_removed) {
+            kept.push(word.clone());
+        }
+    }
+    kept
 }
 
 impl CaseSpec {

@@ -18,5 +18,4 @@ pub mod terminal;
 pub mod toml_error;
 pub mod values;
 
-pub use flags::NEWER_FLAGS;
 pub use spec::{CaseSpec, PartialSpec};

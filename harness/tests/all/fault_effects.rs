@@ -76,7 +76,7 @@ fn a_system_that_stays_read_only_is_invalid_and_a_slow_one_is_valid() {
 fn a_real_hunt_confirms_that_a_system_stays_down_with_a_longer_wait() {
     let Some(down) = system("down", "") else { return };
     let hunt = "hunt --faults kill-one --threads 1 --stop-on violation \
-                --set check.converge-within=1s";
+                --check converge-within=1s";
     let text = expect(&down, hunt, 1, "repeating it with a longer wait");
     let file = text.split_once("tribunal verify ").unwrap().1.lines().next().unwrap();
     let finding = std::fs::read_to_string(down.path().join(file)).unwrap();

@@ -334,7 +334,6 @@ impl Types {
             ("stops-on-skew", switch, "If true, a node may exit on purpose under clock skew"),
             ("first-start", switch, "If false, crash states leave out the first start"),
             ("spare-setup", switch, "If true, power failures spare what the setup has written"),
-            ("child-exits", switch, "Has no effect: a lost exit status is listed as not tested"),
             ("fixture-recovery", switch, "If false, an explored test may need new fixtures"),
             ("duplicates-within", text, "How long a complete listing of effects is watched"),
             ("converge-within", text, "How long nodes may lag after the faults are healed"),

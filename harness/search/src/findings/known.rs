@@ -458,7 +458,7 @@ impl KnownFinding {
     /// The settings of a run that shows it, if it has any.
     pub fn all_settings(&self) -> Result<Option<PartialSpec>, Failure> {
         let unquoted = || Failure::Usage("`flags` has an unclosed quote".to_owned());
-        let mut flags = PartialSpec::parse_with_command(&match &self.flags {
+        let mut flags = PartialSpec::parse_stored(&match &self.flags {
             Flags::Words(words) => words.clone(),
             Flags::Line(line) => shlex::split(line).ok_or_else(unquoted)?,
         })?;

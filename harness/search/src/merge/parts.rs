@@ -39,7 +39,7 @@ impl Part {
         }
         let subject = journal.subject.clone();
         // Each machine may have its own paths and hosts.
-        let flags = PartialSpec::parse(&subject.flags).map_or(subject.flags, |given| {
+        let flags = PartialSpec::parse_stored(&subject.flags).map_or(subject.flags, |given| {
             let on = given.on.as_ref().and_then(|on| on.split(':').next()).map(String::from);
             PartialSpec { on, compose: None, seed: None, ..given }.words()
         });

@@ -12,8 +12,8 @@ use crate::strategies::corpus::Corpus;
 use harness_config::exit::{Ending, Failure};
 use harness_config::terminal::screen::{harmless, harmless_sentence};
 use serde::{Deserialize, Serialize};
-use std::fs::{self, File};
-use std::io::{self, Read};
+use std::fs::{self};
+use std::io::{self};
 use std::path::{Path, PathBuf};
 use targets_core::user_input::read_settings_file_up_to;
 

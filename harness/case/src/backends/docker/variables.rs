@@ -8,7 +8,7 @@ use targets_core::user_input::read_settings_file;
 /// The variables of `.env` in a directory. Compose accepts lines that this reader does not, so each
 /// line that fails is taken as it is written.
 fn of_env_file(directory: &Path) -> Vec<(String, String)> {
-    let text = read_settings_file(&directory.join(".env")).unwrap_or_default();
+    let text = read_settings_file(directory.join(".env")).unwrap_or_default();
     let literal = |line: &str| {
         let (name, value) = line.trim_start_matches("export ").split_once('=')?;
         Some((name.trim().to_owned(), value.trim().to_owned()))

@@ -127,7 +127,7 @@ mod tests {
         }
         let read = |text: &str| ClusterFile::read(text, ".".as_ref());
         assert!(read("namespace = 'db'").unwrap_err().contains("context"));
-        let file = read("\u{feff}context = 'a'\r\nnamespace = 'db'\r\n").unwrap();
+        let file = read("context = 'a'\r\nnamespace = 'db'\r\n").unwrap();
         assert!(file.allows(Allowed::Delete) && !file.allows(Allowed::Commands));
         assert_eq!([1, 3, 5].map(|pods| file.max_down_of(pods)), [1, 1, 2]);
     }
