@@ -16,7 +16,6 @@ const REASON_CHARS_MAX: usize = 250;
 
 /// An operation whose credentials were rejected.
 #[derive(Clone, Copy, Debug)]
-#[doc(hidden)]
 pub struct Rejection<'a> {
     node: &'a str,
     reason: &'a str,

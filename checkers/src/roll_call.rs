@@ -11,7 +11,6 @@ pub(crate) const TEXT_CHARS_MAX: usize = 80;
 
 /// The result of asking every node that clients connect to.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
-#[doc(hidden)]
 pub struct RollCall {
     /// Whether it came after the faults. Otherwise it is the baseline.
     #[serde(rename = "final")]

@@ -4,7 +4,7 @@
 
 #![no_main]
 
-use checkers::history::import::Format;
+use checkers_core::history::import::Format;
 use libfuzzer_sys::fuzz_target;
 
 fuzz_target!(|bytes: &[u8]| {

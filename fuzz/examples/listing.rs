@@ -4,7 +4,7 @@
 
 #![no_main]
 
-use checkers::service::listing::Listing;
+use checkers_core::service::listing::Listing;
 use libfuzzer_sys::fuzz_target;
 
 fuzz_target!(|text: &str| {

@@ -34,6 +34,8 @@
 //!   sweep      finds left-over processes by their tag when not even a ledger is left
 //! ```
 
+#![allow(missing_docs, missing_debug_implementations, reason = "for items that are not public API")]
+
 pub mod agent;
 pub mod catalogue;
 mod cluster;
@@ -48,7 +50,6 @@ pub mod registry;
 mod roster;
 pub mod scenario;
 mod script;
-#[doc(hidden)]
 pub mod settings;
 pub mod shape;
 mod smaller;

@@ -221,7 +221,6 @@ pub fn plan_among(
 
 /// Drops windows until each is followed by a rest of three times its length, in which the system
 /// can start, reconnect and serve. Few windows remain, so the classes take turns in them.
-#[doc(hidden)]
 pub fn keep_outages_apart(plan: &mut Vec<PlannedFault>) {
     let (mut free_ms, mut unused, mut used) = (0, plan.clone(), Vec::new());
     plan.retain(|planned| {

@@ -12,7 +12,6 @@ pub struct Roster {
     /// Every node.
     pub labels: Vec<NodeLabel>,
     /// The host of each node, if steps may name it. Parsed steps have the node's name instead.
-    #[doc(hidden)]
     pub hosts: Vec<String>,
     /// The nodes that can lead or follow.
     pub candidates: Vec<NodeId>,
@@ -25,17 +24,14 @@ pub struct Roster {
     /// The nodes whose version or settings can change.
     pub upgradable: Vec<NodeId>,
     /// Those of `[vary]`. If there are none, each upgradable node has a second version.
-    #[doc(hidden)]
     pub settings: Vec<PerNodeSetting>,
     /// The nodes that the commands of `[membership]` can remove and add.
     pub members: Vec<NodeId>,
     /// Whether a removed member keeps its data.
     pub members_keep_data: bool,
     /// The members that begin outside the cluster. Nothing if the cluster has a fixed size.
-    #[doc(hidden)]
     pub spare_members: Option<Vec<NodeId>>,
     /// Whether commands have to succeed once a new member runs.
-    #[doc(hidden)]
     pub confirms_joins: bool,
     /// Whether the system is a user's. A fault of the leader then waits for an election, and the
     /// packets of clients are not corrupted.
@@ -44,13 +40,11 @@ pub struct Roster {
     /// then not started, and is a [breach](crate::engine::Engine::breach).
     pub is_existing_service: bool,
     /// Whether the calls between roles are counted for the report.
-    #[doc(hidden)]
     pub counts_calls: bool,
     /// Whether a node that crashes is restarted at once. One that keeps crashing stays down, and
     /// ends the main phase.
     pub restarts_crashed: bool,
     /// Whether a node exits on purpose under clock skew, so that it is not given up for that.
-    #[doc(hidden)]
     pub stops_on_skew: bool,
     /// Whether faults cannot reach the links between clients and nodes, and leave them alone.
     pub spares_clients: bool,
@@ -65,20 +59,16 @@ pub struct Roster {
     /// simulations replay only if theirs is not.
     pub fits_every_value: bool,
     /// Whether `error-responses` takes turns between before and after delivery, instead of drawing.
-    #[doc(hidden)]
     pub alternates_error_responses: bool,
     /// The most nodes that may be stopped or paused at once, by faults or by themselves.
     pub max_down: Option<u8>,
     /// The faults that are commands, each with its default target if it has one.
     pub commands: BTreeMap<String, Option<String>>,
     /// The steps of those among them that are procedures.
-    #[doc(hidden)]
     pub procedures: BTreeMap<String, String>,
     /// Those that run on a stopped node.
-    #[doc(hidden)]
     pub offline_commands: Vec<String>,
     /// Those that are repeated if they fail.
-    #[doc(hidden)]
     pub retried_commands: Vec<String>,
     /// The invariants that `assert` can name; the empty name stands for `verify`.
     pub invariants: Vec<String>,
@@ -105,7 +95,6 @@ impl Roster {
     }
 
     /// The cluster as it starts.
-    #[doc(hidden)]
     pub fn without_spare_members(&self) -> Self {
         self.without(self.spare_members.as_deref().unwrap_or_default())
     }

@@ -17,7 +17,6 @@ const DETOUR_ODDS: u64 = 4;
 pub(crate) const MEMBERS_MIN: u8 = 3;
 
 #[derive(Clone, Debug, Default)]
-#[doc(hidden)]
 pub struct ClusterSettings {
     settings: Vec<PerNodeSetting>,
     /// The position of each value that is not the initial one, by setting and node.
@@ -29,7 +28,6 @@ pub struct ClusterSettings {
 
 /// A new value for one node. Settings and values are given by their positions.
 #[derive(Clone, Copy, Debug)]
-#[doc(hidden)]
 pub struct Change {
     pub(crate) node: NodeId,
     setting: usize,
@@ -37,7 +35,6 @@ pub struct Change {
 }
 
 #[derive(Debug, thiserror::Error)]
-#[doc(hidden)]
 pub enum ChangeError {
     #[error("{0}")]
     UnknownName(String),

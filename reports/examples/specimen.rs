@@ -10,7 +10,7 @@ mod trace;
 #[path = "../tests/transactions/mod.rs"]
 mod transactions;
 
-use checkers::verdict::{Evidence, Verdict};
+use checkers_core::verdict::{Evidence, Verdict};
 use std::error::Error;
 use std::path::PathBuf;
 

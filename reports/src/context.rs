@@ -7,7 +7,6 @@ pub struct RunContext {
     /// The names of all nodes, including those that no client uses.
     pub nodes: Vec<String>,
     /// Their hosts, programs and versions.
-    #[doc(hidden)]
     pub tested_nodes: Vec<crate::tested::TestedNode>,
     /// What a key is called in the system under test, with `{key}` for its number.
     pub key_pattern: Option<String>,
@@ -20,10 +19,8 @@ pub struct RunContext {
     /// The result of `tribunal explain`.
     pub explanation: Option<crate::explanation::Explanation>,
     /// What the markers of `--mark-values` have shown.
-    #[doc(hidden)]
     pub value_paths: checkers_core::value_path::ValuePaths,
     /// A short command that runs it again, for the first screen.
-    #[doc(hidden)]
     pub replay_command: Option<String>,
     /// An excerpt of each log.
     pub logs: Vec<LogExcerpt>,

@@ -56,22 +56,17 @@ pub struct HuntPage {
     /// Why cases had no result.
     pub reasons: Vec<ReasonRow>,
     /// The hosts, programs and versions.
-    #[doc(hidden)]
     pub tested_nodes: Vec<TestedNode>,
     /// Of an exploration: each step, how its test has ended, and its result.
-    #[doc(hidden)]
     pub steps: Vec<[String; 3]>,
     /// A heading, and the stack of an explored test that hung.
-    #[doc(hidden)]
     pub stack: Option<(String, Vec<String>)>,
     /// The results of each check.
-    #[doc(hidden)]
     pub checks: BTreeMap<String, CheckCounts>,
 }
 
 /// The number of cases with each result of one check.
 #[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
-#[doc(hidden)]
 pub struct CheckCounts {
     passed: u64,
     violated: u64,
@@ -129,12 +124,9 @@ pub struct FindingRow {
     /// The failing cases that it explains.
     pub cases: u64,
     /// What one of its runs says about the cause, and what only the hunt knows.
-    #[doc(hidden)]
     pub leads: Vec<LeadRow>,
-    #[doc(hidden)]
     pub leads_of_hunt: Vec<LeadRow>,
     /// The report of the run with markers, which the former are about.
-    #[doc(hidden)]
     pub marked_report: Option<String>,
     /// The steps of its scenario.
     pub steps: Vec<String>,
@@ -173,7 +165,6 @@ pub struct EventRow {
 
 impl FindingRow {
     /// Adds a picture of its evidence, given the judgements of its run.
-    #[doc(hidden)]
     pub fn draw_evidence(&mut self, judgements: &[Judgement]) {
         let judgement = judgements.iter().find(|it| it.checker == self.check);
         let Some(Verdict::Invalid { evidence }) = judgement.map(|it| &it.verdict) else { return };

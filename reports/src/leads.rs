@@ -13,7 +13,6 @@ const FRAMES_MAX: usize = 32;
 
 /// One row of a page's first screen.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-#[doc(hidden)]
 pub struct LeadRow {
     pub label: String,
     pub text: String,

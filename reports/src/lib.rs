@@ -1,7 +1,7 @@
 //! Verdict and history in, one self-contained HTML file out. Pure.
 //!
 //! ```
-//! use checkers::{history::History, verdict::Judgement};
+//! use checkers_core::{history::History, verdict::Judgement};
 //! use reports::{Limits, ReportError, RunFacts};
 //!
 //! fn page(run: &RunFacts, history: &History, result: Judgement) -> Result<String, ReportError> {
@@ -37,6 +37,8 @@
 //! The page opens from a disk, reads without JavaScript (all facts are HTML, all charts are SVG),
 //! and stays below [`Limits::bytes_max`]. Rendering never changes a verdict.
 
+#![allow(missing_docs, missing_debug_implementations, reason = "for items that are not public API")]
+
 mod anomalies;
 mod answers;
 mod chart;
@@ -56,13 +58,11 @@ mod inside;
 mod labels;
 mod ladder;
 mod lanes;
-#[doc(hidden)]
 pub mod leads;
 mod leases;
 mod logs;
 mod losses;
 mod moments;
-#[doc(hidden)]
 pub mod navigation;
 mod operations;
 mod page;
@@ -78,7 +78,6 @@ mod silence;
 pub mod stored;
 mod story;
 pub mod suite;
-#[doc(hidden)]
 pub mod tested;
 mod text;
 mod timeline;
@@ -97,7 +96,6 @@ pub use inside::text::trace_text;
 pub use ladder::ladder;
 pub use logs::LogSampler;
 pub use page::{STYLE, STYLESHEET_NAME};
-#[doc(hidden)]
 pub use warnings::NOT_TESTED;
 pub use warnings::Warnings;
 

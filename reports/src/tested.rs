@@ -14,7 +14,6 @@ const BUILDS_VISIBLE: usize = 3;
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
-#[doc(hidden)]
 pub struct Tested {
     pub nodes: Vec<TestedNode>,
     /// The number of successful operations.
@@ -30,7 +29,6 @@ pub struct Tested {
 /// A node as it was before the first fault.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(default)]
-#[doc(hidden)]
 pub struct TestedNode {
     pub system: String,
     pub name: String,
@@ -46,7 +44,6 @@ pub struct TestedNode {
 
 /// A program, or a file that its command names. Only local files have a size and a time.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-#[doc(hidden)]
 pub struct Program {
     pub name: String,
     pub bytes: Option<u64>,

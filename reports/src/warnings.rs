@@ -4,7 +4,6 @@ use checkers_core::reason::Reason;
 use serde::{Deserialize, Serialize};
 
 /// The label of a limit. It also names those among [`crate::RunFacts::options`].
-#[doc(hidden)]
 pub const NOT_TESTED: &str = "not tested";
 
 pub(crate) const WARNING: &str = "warning";
@@ -77,7 +76,6 @@ impl Warnings {
     }
 
     /// The text of a warning, followed by the code that accepts it.
-    #[doc(hidden)]
     pub fn with_code(&self, text: &str) -> String {
         format!("{text} [{}]", self.code_of(text).code())
     }

@@ -9,7 +9,7 @@
 //! seconds of every four: a partition, a killed leader, loss and delay, a slow disk, a clock that
 //! goes wrong.
 
-use checkers::history::{Datum, Op, Outcome};
+use checkers_core::history::{Datum, Op, Outcome};
 use std::time::Duration;
 use targets_bundled::bundled::raft::{Raft, RaftConfig};
 use targets_core::environment::{Clock, Disk, Environment};

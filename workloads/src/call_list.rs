@@ -20,7 +20,6 @@ pub const BYTES_MAX: usize = 48 << 10;
 const VIEW: &str = "view ";
 
 #[derive(Clone, Debug, PartialEq)]
-#[doc(hidden)]
 pub enum Entry {
     /// If its node refuses it, it goes to the others in turn, since a new cluster may have another
     /// leader. It may fail on all of them if it was rejected when the list was recorded.
@@ -35,7 +34,6 @@ pub enum Entry {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[doc(hidden)]
 pub enum CallListError {
     #[error("line {line}: {name:?} is not an operation of [workload] that this run may send")]
     UnknownOperation { line: usize, name: String },

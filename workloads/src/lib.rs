@@ -1,7 +1,7 @@
 //! What clients do, and which checkers judge them. Pure.
 //!
 //! ```
-//! use checkers::history::{Datum, Op};
+//! use checkers_core::history::{Datum, Op};
 //! use workloads::generator::{Context, Generator, GeneratorExt, Next, repeat};
 //!
 //! let mut reads = repeat(Op { f: "read", key: Some(0), value: Datum::Nil }).limit(1);
@@ -31,10 +31,10 @@
 //!   catalogue   which of them there are
 //! ```
 
-#[doc(hidden)]
+#![allow(missing_docs, missing_debug_implementations, reason = "for items that are not public API")]
+
 pub mod added;
 pub mod bundled;
-#[doc(hidden)]
 pub mod call_list;
 pub mod catalogue;
 pub mod choice;
@@ -47,9 +47,7 @@ pub mod keyed;
 pub mod keys;
 pub mod question;
 pub mod read_back;
-#[doc(hidden)]
 pub mod repetition;
-#[doc(hidden)]
 pub mod simulate;
 pub mod submissions;
 mod templates;

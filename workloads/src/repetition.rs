@@ -7,7 +7,6 @@ use checkers_core::ranges::RangeRequest;
 
 impl Workload {
     /// What an invocation has asked for.
-    #[doc(hidden)]
     pub fn operation(&self, history: &History, event: &Event) -> Option<Op> {
         let mut functions = self.functions.iter().chain(self.looks);
         Some(Op {
@@ -20,7 +19,6 @@ impl Workload {
 
 /// Gives each repeated update values that its run has not used.
 #[derive(Debug)]
-#[doc(hidden)]
 pub struct Repeater {
     model: Option<DataModel>,
     last_value: i64,

@@ -7,7 +7,6 @@ use targets_core::seed::Seed;
 pub const FIRST_VALUE: &str = "first-value";
 
 /// The option with which a run says that a value may be submitted more than once.
-#[doc(hidden)]
 pub const IDEMPOTENT: &str = "idempotent";
 
 /// By default, values fit a 32-bit column, and are long enough to be found in logs.

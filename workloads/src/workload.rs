@@ -318,11 +318,9 @@ impl Settings {
     }
 
     /// The option with which a run asks for requests that keep evidence from being erased.
-    #[doc(hidden)]
     pub const AUDIT: &str = "audit";
 
     /// The option with which a run states the size of its largest values.
-    #[doc(hidden)]
     pub const VALUE_BYTES_MAX: &str = "value-size";
 
     pub(crate) fn omitted_functions(&self) -> impl Iterator<Item = &str> {
@@ -455,7 +453,6 @@ impl Phases {
     }
 
     /// The same after the final reads.
-    #[doc(hidden)]
     pub fn resume_main(&mut self, length: Duration) -> bool {
         self.reading = false;
         self.extend_main(length)

@@ -6,7 +6,6 @@ use serde::{Deserialize, Serialize};
 /// What went wrong. The worst comes first.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-#[doc(hidden)]
 pub enum Anomaly {
     NeverWritten,
     Lost,

@@ -22,7 +22,6 @@ pub fn failed_write(history: &History, key: Option<Symbol>, value: &Datum) -> Op
 }
 
 /// The same among those that began before this event. No later one can explain its result.
-#[doc(hidden)]
 pub fn failed_write_before(
     history: &History,
     key: Option<Symbol>,

@@ -124,7 +124,6 @@ reasons! {
 impl Reason {
     /// The reason that a verdict gives for this one. Causes with one remedy share a code, and stay
     /// apart only for the checks and hunts that treat them differently.
-    #[doc(hidden)]
     #[must_use]
     pub fn reported(self) -> Self {
         match self {
@@ -140,7 +139,6 @@ impl Reason {
     }
 
     /// What to do if it makes a verdict unknown. Nothing if it is only a warning or a note.
-    #[doc(hidden)]
     pub fn remedy(self) -> Option<&'static str> {
         Some(match self.reported() {
             Self::Undecided => {
@@ -232,7 +230,6 @@ impl Reason {
     }
 
     /// The reason that has this code.
-    #[doc(hidden)]
     pub fn with_code(code: &str) -> Option<Self> {
         Self::ALL.iter().copied().find(|reason| reason.code() == code)
     }

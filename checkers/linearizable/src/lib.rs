@@ -15,6 +15,8 @@
 //! (the search); Lowe 2017 (undo list, just-in-time linearization); Horn & Kroening 2015 (per key);
 //! Gibbons & Korach 1997 (zones).
 
+#![allow(missing_docs, missing_debug_implementations, reason = "for items that are not public API")]
+
 mod calls;
 pub mod engine;
 mod evidence;
@@ -33,7 +35,6 @@ mod observed;
 mod oracle;
 pub mod order;
 mod phantom;
-#[doc(hidden)]
 pub mod presence;
 pub mod program;
 mod register;
@@ -128,10 +129,10 @@ impl WithModel for ByModel<'_> {
 ///
 /// ```
 /// # mod checkers { pub use {checkers_core::*, checkers_linearizable as linearizable}; }
-/// use checkers::budget::Budget;
-/// use checkers::history::{Datum, jsonl};
-/// use checkers::linearizable::model::{Answer, Call, Misfit};
-/// use checkers::linearizable::{Model, Semantics, check_model};
+/// use checkers_core::budget::Budget;
+/// use checkers_core::history::{Datum, jsonl};
+/// use checkers_linearizable::model::{Answer, Call, Misfit};
+/// use checkers_linearizable::{Model, Semantics, check_model};
 ///
 /// struct Account;
 ///

@@ -17,7 +17,6 @@ const TESTS_MAX: usize = 100_000_000;
 
 /// Among events that separate about equally well, the first in this order is named.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-#[doc(hidden)]
 pub enum Relevance {
     /// The path of a lost write names it.
     Decisive,
@@ -32,7 +31,6 @@ pub enum Relevance {
 
 /// A kind of file operation or log line.
 #[derive(Clone, Debug)]
-#[doc(hidden)]
 pub struct EventKind {
     /// As a sentence names it.
     pub name: String,
@@ -42,7 +40,6 @@ pub struct EventKind {
 }
 
 #[derive(Debug)]
-#[doc(hidden)]
 pub struct WriteContrast {
     pub sentence: String,
     /// The position of the kind that it names, and that of the occurrence.

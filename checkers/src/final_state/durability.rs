@@ -33,7 +33,6 @@ impl FinalState {
 
     /// The invocations and completions of the lost writes, and of those that every final read has
     /// shown. Nothing if the final state does not tell which writes are lost.
-    #[doc(hidden)]
     pub fn lost_and_kept_writes(&self) -> Option<[Vec<(usize, usize)>; 2]> {
         let events = |write: &Write| Some((write.invoke_index, write.ok_index?));
         let mut lost = Vec::new();

@@ -41,7 +41,6 @@ pub enum WriteOrder {
     PerNode,
     /// As `PerNode`, but only for writes acknowledged before the event with this index, which skews
     /// clocks.
-    #[doc(hidden)]
     PerNodeBefore(usize),
     /// Never: any write may win, as when timestamps come from skewed clocks.
     Arbitrary,

@@ -33,7 +33,6 @@ pub(crate) const WRONG_SCAN: &str = "wrong-scan";
 
 /// What a store promises.
 #[derive(Clone, Copy, Debug)]
-#[doc(hidden)]
 pub struct Claims<'a> {
     /// The claim in words.
     pub sentence: &'a str,
@@ -70,11 +69,9 @@ impl Violation {
 }
 
 /// Runs a check with a budget of its own.
-#[doc(hidden)]
 pub type WithBudget<'a> = &'a dyn Fn(&dyn Fn(&Budget<'_>) -> Judgement) -> Judgement;
 
 /// Checks each key, if the model constrains reads, and then what concerns several keys.
-#[doc(hidden)]
 pub fn check(
     claims: &Claims<'_>,
     history: &History,
@@ -113,7 +110,6 @@ pub fn check(
 }
 
 /// Whether some result depends on a write. Otherwise a store that keeps nothing would pass.
-#[doc(hidden)]
 pub fn has_observed_write(history: &History) -> bool {
     let has_found_something = |op: &Operation| {
         let result = op.complete_index().map(|index| history.datum(history.events()[index].value));

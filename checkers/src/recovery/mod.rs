@@ -14,7 +14,6 @@ mod relapses;
 mod service;
 mod window;
 
-#[doc(hidden)]
 pub use {
     probes::{Availability, Capability, Probes},
     relapses::LASTING_FAILURE_NS,
@@ -139,14 +138,12 @@ impl Expectation {
     }
 
     /// Whether the operation of this event changes nothing.
-    #[doc(hidden)]
     pub fn is_read(&self, history: &History, event: &Event) -> bool {
         let f = history.text(event.f);
         self.reads.contains(&f) && !(f == "txn" && has_write_step(history, event.value))
     }
 
     /// Whether this event shows that the system serves.
-    #[doc(hidden)]
     pub fn is_answer(&self, event: &Event) -> bool {
         event.kind == EventType::Ok || event.kind == EventType::Fail && self.accepts_refusals
     }

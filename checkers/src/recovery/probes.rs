@@ -9,7 +9,6 @@ use std::collections::{BTreeMap, BTreeSet};
 const TEXT_CHARS_MAX: usize = 250;
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
-#[doc(hidden)]
 pub struct Probes {
     pub requests: u64,
     /// What did not work on enough nodes by the deadline. The probes end there.
@@ -32,7 +31,6 @@ impl Record for Probes {
 /// Something that worked before the faults.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-#[doc(hidden)]
 pub enum Capability {
     Function(String),
     /// A function with a certain key, or with the keys in a certain argument.
@@ -43,7 +41,6 @@ pub enum Capability {
 
 /// Where a capability works after the faults.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-#[doc(hidden)]
 pub struct Availability {
     pub capability: Capability,
     /// On how many nodes it worked before them.

@@ -14,7 +14,6 @@ pub const LASTING_FAILURE_NS: u64 = 1_000_000_000;
 impl Expectation {
     /// The nodes that served after a fault and then failed before the next, and those that passed
     /// their probes only after lasting failures.
-    #[doc(hidden)]
     pub fn relapsed_nodes(&self, history: &History) -> BTreeSet<String> {
         let timeline = Timeline::of(history);
         let mut relapsed =

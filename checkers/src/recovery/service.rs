@@ -20,7 +20,6 @@ const HANDOVERS_MIN: u64 = 20;
 
 /// A function that has succeeded in a run. Transactions that only read are one of their own.
 #[derive(Debug)]
-#[doc(hidden)]
 pub struct ServedFunction {
     pub is_read: bool,
     /// The index of a successful invocation.
@@ -67,7 +66,6 @@ struct KeyUsage {
 
 impl Expectation {
     /// What has to work again after the faults of a history.
-    #[doc(hidden)]
     pub fn served_functions(&self, history: &History) -> Vec<ServedFunction> {
         let readers = RollCall::baseline(history).map_or(0, |it| it.serving.len());
         let first_fault = history.model().first_fault().map(|at| at.index);

@@ -13,7 +13,6 @@ const SLOWDOWN_MAX: u64 = 20;
 
 /// The attempts of a function before the first fault, on the nodes that served it.
 #[derive(Clone, Copy, Debug, Default)]
-#[doc(hidden)]
 pub struct Baseline {
     pub successes: u64,
     pub attempts: u64,
@@ -44,7 +43,6 @@ impl Baseline {
 
 /// Consecutive attempts on one node.
 #[derive(Clone, Copy, Debug)]
-#[doc(hidden)]
 pub struct Window {
     baseline: Baseline,
     attempts: u64,

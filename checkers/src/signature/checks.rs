@@ -17,7 +17,6 @@ const ISOLATION_CLASSES: [&str; 6] = ["G0", "G1", "G-single", "lost-update", "G-
 
 /// One way in which a run has failed.
 #[derive(Clone, Debug)]
-#[doc(hidden)]
 pub struct Violation {
     pub check: String,
     pub signature: Signature,

@@ -16,7 +16,6 @@ use serde::{Deserialize, Serialize};
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case")]
-#[doc(hidden)]
 pub struct Signature {
     pub anomaly: Anomaly,
     /// The class of a cycle, the name of an invariant, or the message of a crash.

@@ -6,7 +6,6 @@ use checkers_core::value_path::trace::{Action, FileChange, Loss, TraceEvent};
 use rustc_hash::FxHashSet;
 
 #[derive(Debug)]
-#[doc(hidden)]
 pub struct FileEvent<'a> {
     pub event: &'a TraceEvent,
     /// `rename data.tmp to data.log`

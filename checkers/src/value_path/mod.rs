@@ -28,7 +28,6 @@ const PATHS_MAX: usize = 6;
 
 /// A run with `--mark-values`.
 #[derive(Clone, Copy, Debug)]
-#[doc(hidden)]
 pub struct TracedRun<'a> {
     pub history: &'a History,
     pub trace: &'a Trace,
@@ -39,7 +38,6 @@ pub struct TracedRun<'a> {
 
 /// A system that has never returned a marker may be unable to store one. Such a run counts only if
 /// it fails after a fault, has acknowledged a write, and has returned no other value instead.
-#[doc(hidden)]
 pub fn may_not_store_markers(history: &History, failed_ns: u64) -> bool {
     let run = TracedRun { history, trace: &Trace::default(), nodes: &[], first_key: Some(0) };
     let writes = writes::marked(&run);

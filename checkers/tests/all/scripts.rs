@@ -21,10 +21,10 @@
 use checkers::consistency::{self, Consistency};
 use checkers::invariants::{self, Invariant};
 use checkers::liveness;
-use checkers::reason::Reason;
 use checkers_core::budget::Budget;
 use checkers_core::history::notes::{FaultNote, Note, Phase};
 use checkers_core::history::{Datum, Event, EventType, History, Process, Value};
+use checkers_core::reason::Reason;
 use checkers_core::verdict::{
     Evidence, EvidenceOp, EvidenceStep, Judgement, OrderEvidence, SilenceEvidence, Verdict,
 };

@@ -26,7 +26,6 @@ impl Atom {
     }
 
     /// A number that is equal for equal atoms.
-    #[doc(hidden)]
     pub fn id(self) -> i64 {
         self.0.into()
     }

@@ -398,7 +398,6 @@ pub fn table(history: &History, kind: Kind) -> Result<Table, Misfit> {
 ///
 /// # Errors
 /// At a value that is no transaction of this kind.
-#[doc(hidden)]
 pub fn tables_by_key(
     history: &History,
     kind: Kind,

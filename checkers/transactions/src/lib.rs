@@ -48,7 +48,6 @@ pub mod timestamps;
 pub mod weak;
 
 pub use collect::{Kind, Misfit};
-#[doc(hidden)]
 pub use options::{Options, Sources};
 pub use read::{ReadError, Reading, read};
 pub use table::{Doubt, LeftOut, Table};

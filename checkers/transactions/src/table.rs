@@ -307,7 +307,6 @@ impl Table {
     }
 
     /// Whether the history may have arguments or results that are not in the table.
-    #[doc(hidden)]
     pub fn may_lack_fields(&self) -> bool {
         self.has_dropped_fields || !self.left_out.is_empty()
     }

@@ -56,7 +56,6 @@ impl TestCase {
     }
 
     /// The faults of the opening that have these classes. A power failure counts as a kill.
-    #[doc(hidden)]
     pub fn opening_faults_among(
         &self,
         has_class: &dyn Fn(Class) -> bool,

@@ -61,7 +61,6 @@ impl Ending {
     }
 
     /// The ending that has this exit code.
-    #[doc(hidden)]
     pub fn of_code(code: i32) -> Option<Self> {
         let all =
             [Self::Valid, Self::Invalid, Self::Unknown, Self::FaultsRemain, Self::Interrupted];

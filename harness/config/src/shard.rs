@@ -39,7 +39,6 @@ impl TryFrom<Unchecked> for Shard {
 
 impl Shard {
     /// The shards that are needed to complete these.
-    #[doc(hidden)]
     pub fn missing(present: impl Iterator<Item = Self>) -> std::vec::IntoIter<Self> {
         let present: BTreeSet<(u64, u64)> = present.map(|shard| (shard.of, shard.part)).collect();
         let counts: BTreeSet<u64> = present.iter().map(|(of, _)| *of).collect();

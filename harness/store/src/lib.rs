@@ -87,7 +87,6 @@ pub struct RunRecord {
 }
 
 impl RunRecord {
-    #[doc(hidden)]
     pub fn opening(&self, run: &RunDir) -> String {
         let is_imposed = self.arguments.iter().any(|word| word == "--claim");
         let path = run.path().display().to_string();
@@ -95,13 +94,11 @@ impl RunRecord {
     }
 
     /// Whether a release made it that recorded neither probes nor doubts.
-    #[doc(hidden)]
     pub fn predates_probes(&self) -> bool {
         ["0.1.", "0.2."].iter().any(|release| self.facts.version.starts_with(release))
     }
 
     /// Whether a release made it that checked only the consistency model. It keeps its verdict.
-    #[doc(hidden)]
     pub fn predates_checks(&self) -> bool {
         self.facts.options.iter().all(|(name, _)| name != harness_config::checks::FACT)
     }
@@ -158,7 +155,6 @@ impl RunDir {
     }
 
     /// The folder of a run that somebody else has made.
-    #[doc(hidden)]
     pub fn at(path: PathBuf) -> Self {
         Self(path)
     }
@@ -184,7 +180,6 @@ impl RunDir {
         Self::try_find(store, name)?.ok_or(Failure::Usage(missing))
     }
 
-    #[doc(hidden)]
     pub fn try_find(store: &Path, name: &str) -> Result<Option<Self>, Failure> {
         let direct = Path::new(name);
         let candidates = [direct.to_owned(), store.join(name)];
@@ -276,7 +271,6 @@ impl RunDir {
     }
 
     /// The same with the settings of its case, which version 0.1.0 did not store.
-    #[doc(hidden)]
     pub fn record_and_case(&self) -> Result<(RunRecord, Option<CaseSpec>), Failure> {
         let path = self.file("run.json");
         let text = fs::read_to_string(&path).map_err(|error| {
@@ -324,7 +318,6 @@ impl RunDir {
         self.write_record_with_case(record, stored.and_then(|(_, case)| case).as_ref())
     }
 
-    #[doc(hidden)]
     pub fn write_record_with_case(
         &self,
         record: &RunRecord,
@@ -356,7 +349,6 @@ impl RunDir {
     }
 
     /// Every judgement, if the run was checked.
-    #[doc(hidden)]
     pub fn judgements(&self) -> Option<Vec<Judgement>> {
         #[derive(Deserialize)]
         struct Verdicts {

@@ -5,7 +5,7 @@
 //!   --> PASSWORD write KEY VALUE   <-- done                  a wrong password: denied
 //! ```
 
-use checkers::history::{Datum, Op, Outcome};
+use checkers_core::history::{Datum, Op, Outcome};
 use std::io;
 use std::net::SocketAddr;
 use targets_clients::description::Start;

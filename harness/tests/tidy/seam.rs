@@ -58,9 +58,7 @@ fn no_other_file_names_a_system_or_a_workload() {
         if !file.contains("/src/") || file.ends_with("tests.rs") || file.starts_with("checkers/") {
             continue;
         }
-        if file.ends_with("/api.rs") {
-            continue;
-        }
+
         let mentions = |name| text.contains(name) || text.contains(&module(name));
         let targets: Vec<_> = TARGETS.iter().filter(|target| mentions(target.name)).collect();
         let workloads: Vec<_> = WORKLOADS.iter().filter(|work| mentions(work.name)).collect();

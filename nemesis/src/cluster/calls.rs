@@ -24,11 +24,9 @@ enum CallCount {
 }
 
 /// The calls that each supervised node has made, by name.
-#[doc(hidden)]
 pub type WorkerCalls = BTreeMap<NodeId, BTreeMap<String, CallActivity>>;
 
 #[derive(Debug, Default)]
-#[doc(hidden)]
 pub struct WorkerActivity {
     pub before_faults: WorkerCalls,
     /// Since the previous report.
@@ -39,7 +37,6 @@ pub struct WorkerActivity {
 impl Roster {
     /// Begins to count calls, or begins again; returns whether the environment can. HTTP/2
     /// connections can be read only if this is first done before the nodes start.
-    #[doc(hidden)]
     pub fn observe_calls(&self, environment: &mut dyn Environment) -> bool {
         let nodes = self.labels.iter().zip(0..);
         let ends = nodes.map(|(label, id)| (Endpoint::Node(NodeId(id)), Some(&label.role)));

@@ -14,13 +14,11 @@ use targets_core::links::NodeId;
 
 impl<E: Environment> Engine<E> {
     /// Whether an audit step is under way, which `--time` does not cut short.
-    #[doc(hidden)]
     pub fn is_auditing(&self) -> bool {
         self.scenarios.iter().any(|progress| !progress.audit.is_empty())
     }
 
     /// Whether a step or the next random fault waits for [`Self::report_service`].
-    #[doc(hidden)]
     pub fn awaits_service(&self) -> bool {
         let mut steps = self.scenarios.iter().filter_map(Progress::step);
         self.schedule.as_ref().is_some_and(super::adapt::Schedule::awaits_work)
@@ -29,12 +27,10 @@ impl<E: Environment> Engine<E> {
     }
 
     /// Whether the clients have to stay idle.
-    #[doc(hidden)]
     pub fn is_quiet(&self) -> bool {
         self.scenarios.iter().any(|it| matches!(it.audit.front(), Some(AuditPart::Quiet { .. })))
     }
 
-    #[doc(hidden)]
     pub fn report_service(&mut self, report: ServiceReport) {
         for progress in self.scenarios.iter_mut().chain(self.requests.progress_mut()) {
             progress.service = Some(report);
@@ -43,7 +39,6 @@ impl<E: Environment> Engine<E> {
     }
 
     /// The audits for the history. A restart is left out, since its kills are recorded as faults.
-    #[doc(hidden)]
     pub fn take_audits(&mut self) -> Vec<AuditStep> {
         std::mem::take(&mut self.cluster.outbox.audits)
     }

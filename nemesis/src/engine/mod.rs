@@ -37,7 +37,6 @@ mod timetable;
 mod wake;
 
 pub use crate::cluster::{CommandRunner, EngineOptions, Happened, NOT_RESTARTED, Step};
-#[doc(hidden)]
 pub use crate::cluster::{WorkerActivity, WorkerCalls};
 pub use adapt::Adaptation;
 pub use at_event::FiredTrigger;
@@ -53,7 +52,6 @@ use targets_core::seed::Stream;
 
 /// What the runner knows of the clients.
 #[derive(Clone, Copy, Debug, Default)]
-#[doc(hidden)]
 pub struct ServiceReport {
     /// Reads and writes have succeeded that began at this time of the main phase or later.
     pub served_ms: u64,
@@ -219,28 +217,23 @@ impl<E: Environment> Engine<E> {
     }
 
     /// Restarts the supervised nodes gracefully, as a deployment does, unless faults spare them.
-    #[doc(hidden)]
     pub fn replace_workers(&mut self) {
         self.cluster_mut().replace_workers();
     }
 
-    #[doc(hidden)]
     pub fn take_worker_activity(&mut self) -> WorkerActivity {
         self.cluster_mut().take_worker_activity()
     }
 
-    #[doc(hidden)]
     pub fn restart_counting_calls(&mut self) {
         self.cluster_mut().restart_counting_calls();
     }
 
-    #[doc(hidden)]
     pub fn end_counting_calls(&mut self) {
         self.cluster_mut().end_counting_calls();
     }
 
     /// The calls between nodes, once their count has ended; nothing if they were not counted.
-    #[doc(hidden)]
     pub fn take_calls(&mut self) -> Option<Vec<Call>> {
         self.cluster_mut().take_calls()
     }

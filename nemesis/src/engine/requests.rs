@@ -26,7 +26,6 @@ pub struct ClusterStatus {
     /// The name and the description of each active fault, by its number.
     pub faults: BTreeMap<u32, (String, String)>,
     /// Of the active faults of connections, by their numbers.
-    #[doc(hidden)]
     pub interceptions: BTreeMap<u32, InterceptionState>,
 }
 
@@ -89,7 +88,6 @@ impl<E: Environment> Engine<E> {
     }
 
     /// Enables [`Engine::request`] again after a heal, until the next one.
-    #[doc(hidden)]
     pub fn resume_requests(&mut self) {
         self.cluster_mut().forget_heal();
         self.accept_requests();

@@ -155,7 +155,6 @@ impl<E: Environment> Engine<E> {
     }
 
     /// Whether `--faults` has nodes left to upgrade, add or decommission, which other faults delay.
-    #[doc(hidden)]
     pub fn has_unfinished_upgrade(&self) -> bool {
         let drawn = self.scenarios.iter().filter(|it| !it.scenario.turns.is_empty());
         let steps = drawn.flat_map(|it| &it.scenario.steps[it.position..]);
@@ -164,7 +163,6 @@ impl<E: Environment> Engine<E> {
     }
 
     /// A violation or the user has ended the main phase, and not its time limit.
-    #[doc(hidden)]
     pub fn note_stop(&mut self) {
         self.was_stopped = true;
     }

@@ -57,7 +57,6 @@ pub(super) const ERROR_RESPONSES: FaultType = FaultType {
 };
 
 /// What histories call a fault with this effect.
-#[doc(hidden)]
 pub fn name_of_connection_fault(effect: ConnectionEffect) -> &'static str {
     match effect {
         ConnectionEffect::DropReply => LOST_REPLIES.name,
@@ -70,7 +69,6 @@ pub fn name_of_connection_fault(effect: ConnectionEffect) -> &'static str {
 }
 
 /// What a service gets by default beside `mixed`, in runs and in hunts.
-#[doc(hidden)]
 pub fn service_faults(has_mock: bool) -> impl Iterator<Item = &'static FaultType> {
     [&LOST_REPLIES, &LATE_REPLIES].into_iter().chain(has_mock.then_some(&ERROR_RESPONSES))
 }

@@ -21,16 +21,13 @@ mod threads;
 mod verbs;
 
 pub(crate) use connections::Connections;
-#[doc(hidden)]
 pub use connections::{name_of_connection_fault, service_faults};
 pub use custom::{CustomFault, FaultContext, FaultResult};
 pub(crate) use removal::{ADD_MEMBER, DECOMMISSION};
 pub use selection::{DEFAULT, FaultSelection, SelectionError, expand_default};
 pub(crate) use shutdown::STOP;
-#[doc(hidden)]
 pub use shutdown::{RESTART, UPGRADE};
 pub(crate) use threads::slow_function;
-#[doc(hidden)]
 pub use threads::{CALL_DELAY_MS_MAX, SLOW_CODE, draw_call_delay_ms};
 pub use verbs::{VERBS, Verb, verb};
 
@@ -256,7 +253,6 @@ impl FaultType {
         fault::missing(self.needs, &capabilities.for_fault(self.is_power_failure()))
     }
 
-    #[doc(hidden)]
     pub fn is_power_failure(&self) -> bool {
         self.class == Verb::POWER_OFF.name
     }
@@ -290,7 +286,6 @@ impl FaultType {
     }
 
     /// Whether it adds or removes a member for good.
-    #[doc(hidden)]
     pub fn resizes_cluster(&self) -> bool {
         self.built_in_feature().is_some() && [ADD_MEMBER, DECOMMISSION].contains(self)
     }

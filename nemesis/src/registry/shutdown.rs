@@ -30,14 +30,12 @@ pub(crate) const STOP: FaultType = FaultType {
     ..shutdown("stop", Feature::GracefulStop, "Shuts a node down gracefully and restarts it later.")
 };
 
-#[doc(hidden)]
 pub const RESTART: FaultType = shutdown(
     "restart",
     Feature::GracefulStop,
     "Shuts a node down gracefully and restarts it at once.",
 );
 
-#[doc(hidden)]
 pub const UPGRADE: FaultType = shutdown(
     "upgrade",
     Feature::Upgrade,

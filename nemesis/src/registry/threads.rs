@@ -24,7 +24,6 @@ pub(super) const STALL_THREADS: FaultType = FaultType {
     )
 };
 
-#[doc(hidden)]
 pub const SLOW_CODE: FaultType = FaultType {
     feature: Some(Feature::Code),
     // A hunt of native programs adds it.
@@ -40,11 +39,9 @@ pub const SLOW_CODE: FaultType = FaultType {
     )
 };
 
-#[doc(hidden)]
 pub const CALL_DELAY_MS_MAX: u64 = 500;
 
 /// The delay of each call, if no step gives one.
-#[doc(hidden)]
 pub fn draw_call_delay_ms(stream: &mut targets_core::seed::Stream) -> u64 {
     stream.spread(20, CALL_DELAY_MS_MAX)
 }

@@ -5,7 +5,6 @@ use targets_core::connections::{ConnectionEffect, ConnectionFault};
 use targets_core::links::Link;
 
 #[derive(Clone, Debug, PartialEq)]
-#[doc(hidden)]
 pub enum Effect {
     Link(Link),
     Connections(ConnectionFault),
@@ -13,7 +12,6 @@ pub enum Effect {
 
 /// In its step, a target without nodes stands for the clients.
 #[derive(Clone, Debug, PartialEq)]
-#[doc(hidden)]
 pub struct Directed {
     pub effect: Effect,
     /// Its step, without the length.
@@ -23,7 +21,6 @@ pub struct Directed {
 /// The user's own words for a part of a step, which the history repeats. They are no part of the
 /// step's value, and only a step that was parsed has any.
 #[derive(Clone, Debug, Default)]
-#[doc(hidden)]
 pub struct Wording(pub(crate) String);
 
 impl PartialEq for Wording {

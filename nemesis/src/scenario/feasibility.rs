@@ -9,7 +9,6 @@ use targets_core::links::NodeId;
 
 impl Scenario {
     /// The first such step, with the reason. Only the run can tell for targets that it chooses.
-    #[doc(hidden)]
     pub fn impossible_step(&self, roster: &Roster) -> Option<(&str, String)> {
         // Other random schedules change the cluster beside this one.
         self.impossible_from(roster, self.turns.is_empty().then(|| ClusterSettings::new(roster)))

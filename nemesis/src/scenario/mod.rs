@@ -18,18 +18,14 @@ mod parse;
 mod print;
 mod procedures;
 mod schedule;
-#[doc(hidden)]
 pub mod step;
 
 pub use crate::roster::Roster;
 pub use describe::describe;
-#[doc(hidden)]
 pub use parse::QUIET_MS;
 pub use parse::ScenarioError;
-#[doc(hidden)]
 pub use print::{AFTER_PIPELINE, seconds};
 pub use schedule::{is_scheduled_as_scenario, schedule};
-#[doc(hidden)]
 pub use step::Audit;
 pub(crate) use step::{Action, EventStep, Relative, StepKind, Target, implicit_target};
 
@@ -49,7 +45,6 @@ impl Roster {
     }
 
     /// The target of a command whose step gives it none.
-    #[doc(hidden)]
     pub fn target_of_command(&self, name: &str) -> Option<Target> {
         parse::default_target(name, self).ok()
     }
@@ -107,7 +102,6 @@ impl Step {
 }
 
 impl Scenario {
-    #[doc(hidden)]
     pub fn into_steps(self) -> impl Iterator<Item = StepKind> {
         self.steps.into_iter().map(|step| step.kind)
     }
@@ -137,7 +131,6 @@ impl Scenario {
     }
 
     /// The functions that its steps name, each with its step.
-    #[doc(hidden)]
     pub fn functions(&self) -> impl Iterator<Item = (&str, &str)> {
         self.steps.iter().flat_map(|step| {
             let slowed = match step.action() {
@@ -178,7 +171,6 @@ impl Scenario {
     }
 
     /// Its audit steps, each with its text.
-    #[doc(hidden)]
     pub fn audits(&self) -> impl Iterator<Item = (&str, Audit)> {
         self.steps.iter().filter_map(|step| match step.kind {
             StepKind::Audit { audit, .. } => Some((step.text.as_str(), audit)),
@@ -187,7 +179,6 @@ impl Scenario {
     }
 
     /// Whether a step waits for the clients' operations to succeed.
-    #[doc(hidden)]
     pub fn awaits_recovery(&self) -> bool {
         self.steps.iter().any(|step| matches!(step.kind, StepKind::AwaitRecovery { .. }))
     }

@@ -69,14 +69,12 @@ impl Roster {
     }
 
     /// Whether a fault is a procedure that changes versions or settings. It runs only once.
-    #[doc(hidden)]
     pub fn is_migration(&self, name: &str) -> bool {
         self.steps_of_procedure(name)
             .any(|it| it.action().is_some_and(|it| it.0.setting_argument().is_some()))
     }
 
     /// Whether a command or `upgrade` relies on other steps, so that hunts do not draw it alone.
-    #[doc(hidden)]
     pub fn needs_procedure(&self, name: &str) -> bool {
         let is_it = |it: &Action| {
             it.name() == name

@@ -11,7 +11,6 @@ use targets_core::links::NodeId;
 use targets_core::persistence::Survivors;
 
 #[derive(Clone, Debug, PartialEq)]
-#[doc(hidden)]
 pub enum StepKind {
     /// Without a length, the fault lasts until the next `heal`.
     Inject {
@@ -56,7 +55,6 @@ pub enum StepKind {
 
 /// Some of the active faults.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[doc(hidden)]
 pub enum FaultSelector {
     /// The one with this number in the history.
     Number(u32),
@@ -66,7 +64,6 @@ pub enum FaultSelector {
 
 /// A step that collects evidence. Each ends when the clients are served.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[doc(hidden)]
 pub enum Audit {
     /// A quorum serves while the other members stay away.
     Quorum { is_optional: bool },
@@ -78,7 +75,6 @@ pub enum Audit {
 
 /// A fault that waits for an event, and hits the node on which that occurs.
 #[derive(Clone, Debug, PartialEq)]
-#[doc(hidden)]
 pub struct EventStep {
     pub event: Event,
     /// The event with its ordinal, its target and its phase, as they are written.
@@ -104,7 +100,6 @@ pub struct EventStep {
 
 /// What is done to a target.
 #[derive(Clone, Debug, PartialEq)]
-#[doc(hidden)]
 pub enum Action {
     /// Cuts it off from these nodes; by default from all others.
     Isolate(Option<Target>),
@@ -134,7 +129,6 @@ pub enum Action {
 
 /// Which nodes a step is about.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[doc(hidden)]
 pub enum Target {
     Leader,
     /// A random one that runs.
@@ -147,7 +141,6 @@ pub enum Target {
 
 /// Nodes that are known by their relation to the leader, or to the scenario's previous fault.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[doc(hidden)]
 pub enum Relative {
     Same,
     /// Those that neither the previous fault nor another active one has hit.

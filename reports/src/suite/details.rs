@@ -7,7 +7,6 @@ use serde::{Deserialize, Serialize};
 /// Further fields of a test in `results.json`.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
-#[doc(hidden)]
 pub struct TestDetails {
     pub started_at: Option<String>,
     /// Whether an earlier suite in the same directory has produced this result, and counted it.
@@ -23,7 +22,6 @@ pub struct TestDetails {
 
 /// A finding of a hunt, or one that a verification could not call fixed.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-#[doc(hidden)]
 pub struct TestFinding {
     pub title: String,
     pub state: String,

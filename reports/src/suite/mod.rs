@@ -18,7 +18,6 @@ mod summary;
 mod trend;
 
 pub use annotations::annotations;
-#[doc(hidden)]
 pub use details::{TestDetails, TestFinding};
 pub use page::{STYLE, index, junit};
 pub use results::{SharedWarning, SuiteResults};
@@ -176,7 +175,6 @@ impl SuiteFacts {
 
 impl TestFacts {
     /// The directory of its runs, relative to the suite's.
-    #[doc(hidden)]
     pub fn directory(&self) -> String {
         format!("runs/{:04}", self.number)
     }

@@ -16,7 +16,6 @@ pub struct SuiteResults {
     /// The warnings of each test, by [`TestFacts::number`].
     pub warnings: BTreeMap<usize, Warnings>,
     /// The details of each test, by the same number.
-    #[doc(hidden)]
     pub details: BTreeMap<usize, TestDetails>,
 }
 
@@ -77,7 +76,6 @@ impl SuiteResults {
     }
 
     /// As [`SuiteFacts::remember`], but a result counts only for the suite that produced it.
-    #[doc(hidden)]
     pub fn remember(&mut self, mut last: Self) {
         let earlier = BTreeSet::from_iter(last.facts.tests.iter().map(|it| last.identity(it)));
         for test in &self.facts.tests {

@@ -19,7 +19,6 @@ const CHOICE: &str = "{one-of:";
 pub const DEPTH_MAX: usize = 8;
 
 #[derive(Clone, Debug, PartialEq)]
-#[doc(hidden)]
 pub enum Part<'a> {
     /// With `{{` as it is written.
     Text(&'a str),
@@ -35,7 +34,6 @@ pub enum Part<'a> {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[doc(hidden)]
 pub enum TemplateError {
     #[error("{CHOICE} has no closing brace")]
     Unclosed,

@@ -255,7 +255,6 @@ pub const NODE_PLACES: &[&str] =
     &["id", "name", "ip", "port", "data", "peers:PATTERN", "nodes:PATTERN", "env:NAME"];
 
 impl Start {
-    #[doc(hidden)]
     pub fn check_name(&self) -> Result<(), String> {
         let plain = |c: char| c.is_ascii_alphanumeric() || "-_.".contains(c);
         if self.name.is_empty() || !self.name.chars().all(plain) || self.name.starts_with('.') {
@@ -269,7 +268,6 @@ impl Start {
     }
 
     /// Looks for mistakes that can be seen without starting anything.
-    #[doc(hidden)]
     pub fn check(&self) -> Result<(), String> {
         self.check_name()?;
         self.has_one_beginning()

@@ -82,7 +82,6 @@ pub struct Upgrade {
 }
 
 impl Role {
-    #[doc(hidden)]
     pub fn serves_clients(&self) -> bool {
         self.clients.unwrap_or(self.with.is_none() && !self.mock)
     }
@@ -96,7 +95,6 @@ impl Role {
     }
 
     /// `[system]` as it applies to a process of this role.
-    #[doc(hidden)]
     pub fn over(&self, system: &Start, is_upgraded: bool) -> Start {
         let upgrade = self.upgrade.clone().filter(|_| is_upgraded).unwrap_or_default();
         let mut commands = [&upgrade.start, &self.start, &system.start].into_iter();
@@ -144,7 +142,6 @@ pub struct Proxy {
 
 impl Topology {
     /// The nodes that `on` names; by default the servers.
-    #[doc(hidden)]
     pub fn select(&self, on: Option<&str>) -> Vec<NodeId> {
         match on {
             None => self.servers(),
@@ -154,7 +151,6 @@ impl Topology {
     }
 
     /// `count` is the number of nodes of a system that has neither roles nor services.
-    #[doc(hidden)]
     pub fn new(
         system: &Start,
         roles: &BTreeMap<String, Role>,
@@ -228,13 +224,11 @@ impl Topology {
     }
 
     /// The spared nodes whose calls get faults.
-    #[doc(hidden)]
     pub fn mocks(&self) -> Vec<NodeId> {
         self.matching(|node| node.role.mock && node.role.faults != Some(false))
     }
 
     /// The nodes that are restarted when they exit.
-    #[doc(hidden)]
     pub fn supervised(&self) -> Vec<NodeId> {
         let is_awaited =
             |role: &String| self.nodes.iter().any(|node| node.role.after.contains(role));
@@ -245,7 +239,6 @@ impl Topology {
 
     /// The groups of nodes that start one after the other. Nodes that wait for each other are in
     /// none.
-    #[doc(hidden)]
     pub fn start_order(&self) -> Vec<Vec<NodeId>> {
         let (mut groups, mut waiting) = (Vec::new(), self.matching(|_| true));
         let node = |id: &NodeId| &self.nodes[usize::from(id.0)];

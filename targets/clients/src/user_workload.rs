@@ -14,7 +14,6 @@ pub const ANY_OPERATION: &str = "(those of [workload])";
 pub const OPERATIONS_OPTION: &str = "operations";
 
 /// The option that holds its pools, as JSON.
-#[doc(hidden)]
 pub const POOLS_OPTION: &str = "pools";
 
 /// The clients that send the text of `send` as it is.
@@ -39,11 +38,9 @@ pub struct UserWorkload {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub order: Option<String>,
     /// The values that `{NAME}` stands for in a request or an argument.
-    #[doc(hidden)]
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub pools: Pools,
     /// The fields that are left out of the answers of all operations.
-    #[doc(hidden)]
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub ignore: Vec<String>,
     /// By name.
@@ -178,13 +175,11 @@ impl UserOperation {
     }
 
     /// Whether it is neither read-only nor neutral.
-    #[doc(hidden)]
     pub fn changes_data(&self) -> bool {
         !self.read_only && !self.neutral
     }
 
     /// Moves what is drawn into `value`, which is all that a generator and a history see.
-    #[doc(hidden)]
     pub fn move_draws_to_value(&mut self, pools: &Pools, is_http: bool) {
         if !is_http {
             self.value = self.send.take().map_or(self.value.take(), Value::from);
@@ -210,7 +205,6 @@ impl UserOperation {
     }
 
     /// Declares a body as JSON if it is, unless the request has a type already.
-    #[doc(hidden)]
     pub fn add_content_type(&mut self, client: &ClientConfig) {
         let common: BTreeMap<String, Value> = client.get("headers").unwrap_or_default();
         let later = self.then.iter_mut().map(|it| (&it.request.body, &mut it.headers));
@@ -224,7 +218,6 @@ impl UserOperation {
         }
     }
 
-    #[doc(hidden)]
     pub fn check_templates(&self, pools: &Pools, is_http: bool) -> Result<(), ConfigError> {
         let requests = Vec::from_iter(self.sent_texts().map(String::as_str));
         let of_client: &[&str] = if is_http { &["key", "value"] } else { &[] };
@@ -263,7 +256,6 @@ impl UserOperation {
 }
 
 impl UserWorkload {
-    #[doc(hidden)]
     pub fn has_no_program(&self) -> bool {
         self.checker.is_missing() && self.model.is_missing()
     }
@@ -276,7 +268,6 @@ impl UserWorkload {
                 && self.operations.values().all(|it| !it.is_final)
     }
 
-    #[doc(hidden)]
     pub fn has_final(&self) -> bool {
         self.operations.values().any(|it| self.is_final(it))
     }
@@ -297,7 +288,6 @@ impl UserWorkload {
         serde_json::to_string(&operations).unwrap_or_default()
     }
 
-    #[doc(hidden)]
     pub fn check(&self, driver: &dyn ClientDriver) -> Result<(), ConfigError> {
         if !self.checker.is_missing() {
             self.checker.words().map_err(|error| format!("[workload] checker: {error}"))?;

@@ -14,7 +14,6 @@ use std::sync::Arc;
 
 // What the nemesis records of a fault.
 pub use checkers_core::history::fault_action::{FaultAction, FaultKind, SettingChange};
-#[doc(hidden)]
 pub use checkers_core::history::model::ClockJump;
 pub use checkers_core::history::model::{Exit, adapter};
 pub use checkers_core::reason::Reason;
@@ -47,11 +46,9 @@ pub struct Capabilities {
 impl Capabilities {
     /// Begins the error of `disk` if the nodes' machines can lose power nevertheless. This released
     /// type cannot get a field for that.
-    #[doc(hidden)]
     pub const REAL_DISKS: &str = "nodes use real disks, whose only fault is a plain power failure";
 
     /// What is available to a fault that is a power failure, or is not.
-    #[doc(hidden)]
     pub fn for_fault(&self, is_power_failure: bool) -> std::borrow::Cow<'_, Self> {
         match &self.disk {
             Err(why) if is_power_failure && why.starts_with(Self::REAL_DISKS) => {
@@ -308,13 +305,11 @@ pub trait Environment: Send {
     }
 
     /// The same for [`Environment::power_off`].
-    #[doc(hidden)]
     fn about_to_power_off(&mut self, nodes: &[NodeId]) {
         let _ = nodes;
     }
 
     /// Whether a node that was started still waits for its machine, which has its own time limit.
-    #[doc(hidden)]
     fn is_booting(&self, node: NodeId) -> bool {
         let _ = node;
         false
@@ -394,7 +389,6 @@ pub trait Environment: Send {
     }
 
     /// Makes a node that does not run start with this value of a setting from now on.
-    #[doc(hidden)]
     fn change_setting(
         &mut self,
         node: NodeId,
@@ -406,7 +400,6 @@ pub trait Environment: Send {
     }
 
     /// Makes the files of a stopped node durable, and lets commands change them until it starts.
-    #[doc(hidden)]
     fn release_files(&mut self, node: NodeId) -> Result<(), EnvironmentError> {
         let _ = node;
         Err(unsupported("commands on stopped nodes"))
@@ -463,11 +456,9 @@ pub trait Environment: Send {
     }
 
     /// Records connections and the markers in packets from now on, where packets can be seen.
-    #[doc(hidden)]
     fn trace_packets(&mut self) {}
 
     /// What that has recorded so far.
-    #[doc(hidden)]
     fn packet_trace(&self) -> Option<checkers_core::value_path::trace::Trace> {
         None
     }
@@ -527,7 +518,6 @@ pub trait Environment: Send {
     }
 
     /// Delays each call of a function, until [`Environment::end_interception`].
-    #[doc(hidden)]
     fn slow_function(
         &mut self,
         id: u32,
@@ -539,14 +529,12 @@ pub trait Environment: Send {
     }
 
     /// Begins at once to report the calls that triggers of these nodes wait for.
-    #[doc(hidden)]
     fn watch_calls(&mut self, nodes: &[NodeId]) -> Result<(), EnvironmentError> {
         let _ = nodes;
         Err(unsupported("waiting for a call"))
     }
 
     /// What an active fault of connections has done so far.
-    #[doc(hidden)]
     fn interception_state(&self, id: u32) -> InterceptionState {
         let _ = id;
         InterceptionState::default()

@@ -19,7 +19,6 @@ pub struct NodeLabel {
 
 impl NodeLabel {
     /// A node of a role.
-    #[doc(hidden)]
     pub fn in_role(name: String, role: String, number: usize, port: Option<u16>) -> Self {
         Self { name, role, number, port }
     }

@@ -27,7 +27,6 @@ pub struct ProgramOutput {
     /// The system calls, options and files that were refused or had no effect.
     pub refusals: BTreeSet<String>,
     /// The assertion records of each node, and last those of the clients.
-    #[doc(hidden)]
     pub assertions: Vec<Vec<u8>>,
     /// How the child processes of the nodes have ended.
     pub child_exits: crate::child_exits::ChildExits,
@@ -35,7 +34,6 @@ pub struct ProgramOutput {
 
 impl ProgramOutput {
     /// The date that the logs show at this time of the world.
-    #[doc(hidden)]
     pub fn unix_us(world_ns: u64) -> i64 {
         (Self::EPOCH_SECONDS * 1_000_000 + world_ns / 1000).cast_signed()
     }
@@ -46,7 +44,6 @@ impl ProgramOutput {
     /// What a failure says after the name of a node that needs something unsupported.
     pub const CANNOT_BE_SIMULATED: &str = "cannot be simulated";
 
-    #[doc(hidden)]
     pub fn new(nodes: usize) -> Self {
         Self {
             logs: vec![String::new(); nodes],
@@ -55,7 +52,6 @@ impl ProgramOutput {
         }
     }
 
-    #[doc(hidden)]
     pub fn log(&mut self, node: usize, world_ns: u64, bytes: &[u8]) {
         if bytes.is_empty() {
             return;
@@ -78,7 +74,6 @@ impl ProgramOutput {
     }
 
     /// The last lines of a node's log without their times, each after a line break.
-    #[doc(hidden)]
     pub fn log_tail(&self, node: usize) -> String {
         let log = &self.logs[node];
         let end = &log[log.floor_char_boundary(log.len().saturating_sub(TAIL_BYTES))..];

@@ -134,7 +134,6 @@ pub trait SimulatedServers {
     fn replace_clients(&mut self, _first: u32) {}
 
     /// See [`crate::child_exits::ChildExits::take_permanent_errors`].
-    #[doc(hidden)]
     fn take_permanent_errors(&mut self) -> Vec<(NodeId, crate::child_exits::ChildExit)> {
         Vec::new()
     }

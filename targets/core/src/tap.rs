@@ -18,13 +18,11 @@ impl Tap {
     }
 
     /// Notes that a client program could not be started, which an outcome says only as text.
-    #[doc(hidden)]
     pub fn note_no_client(&self) {
         self.has_no_client.store(true, Ordering::Relaxed);
     }
 
     /// Whether that was noted since the last call.
-    #[doc(hidden)]
     pub fn take_no_client(&self) -> bool {
         self.has_no_client.swap(false, Ordering::Relaxed)
     }

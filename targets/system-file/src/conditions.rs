@@ -25,13 +25,11 @@ static OPERATIONAL_ERROR: LazyLock<Regex> = LazyLock::new(|| {
 });
 
 /// Whether a text has a common message of a connection, login or syntax error.
-#[doc(hidden)]
 pub fn is_operational_error(text: &str) -> bool {
     OPERATIONAL_ERROR.is_match(text)
 }
 
 /// Whether a text has the message of a failed assertion of Python, Node.js, Java, Rust or C.
-#[doc(hidden)]
 pub fn names_failed_assertion(text: &str) -> bool {
     static PATTERN: LazyLock<Regex> = LazyLock::new(|| {
         Regex::new(r"\bAssertionError\b|\b[Aa]ssertion (`.*[`'] )?failed\b").expect("it is valid")

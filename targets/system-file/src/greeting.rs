@@ -79,7 +79,6 @@ pub fn await_answers(
 }
 
 /// The same with any request. It gives up without an error as soon as the run is `interrupted`.
-#[doc(hidden)]
 pub fn await_answers_to(
     op: &Op,
     system: &dyn System,
@@ -139,7 +138,6 @@ pub fn await_answers_to(
 }
 
 /// Waits for a condition that can only be polled.
-#[doc(hidden)]
 pub async fn until(condition: &dyn Fn() -> bool) {
     while !condition() {
         tokio::time::sleep(ASK_EVERY).await;

@@ -59,10 +59,8 @@ pub use leader::LeaderWatch;
 pub use membership::Membership;
 pub use node_probe::NodeProbe;
 pub use operator::{Operator, StepError};
-#[doc(hidden)]
 pub use pages::PARTIAL_LISTING;
 pub use simulated_clients::{CLIENTS_FLAG, serve_clients};
-#[doc(hidden)]
 pub use start::{STDIO_NODE_FLAG, become_stdio_node};
 pub use steps::{ClusterSteps, FaultCommand, LeaderProbe, Step, Timeout};
 pub use test_commands::CommandClient;
@@ -157,7 +155,6 @@ impl SystemConfig {
     }
 
     /// Reads its JSON. Callers share this one copy of the large deserializer.
-    #[doc(hidden)]
     pub fn from_json(json: &Value) -> Result<Self, serde_json::Error> {
         Self::deserialize(json)
     }
@@ -186,13 +183,11 @@ impl SystemConfig {
     }
 
     /// Whether its clients write marked values.
-    #[doc(hidden)]
     pub fn marks_values(&self) -> bool {
         self.marks_values
     }
 
     /// The same with or without marked values; nothing if that changes nothing or is not supported.
-    #[doc(hidden)]
     pub fn with_markers(&self, marks_values: bool) -> Option<Self> {
         (marks_values != self.marks_values).then_some(())?;
         let (interface, driver) =

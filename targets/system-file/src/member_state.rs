@@ -17,7 +17,6 @@ pub(super) struct MemberState {
 
 impl SystemFile {
     /// The nodes that do not start with the cluster: the last of its possible members.
-    #[doc(hidden)]
     pub fn spare_members(&self, topology: &Topology) -> Vec<NodeId> {
         let spares =
             |it: &Membership| Some(it.members(topology).get(it.initial?.get().into()..)?.to_vec());

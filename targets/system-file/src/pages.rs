@@ -5,7 +5,6 @@ use serde_json::Value;
 use targets_clients::drivers::Page;
 
 /// A line of a listing that keeps a missing value from counting as lost.
-#[doc(hidden)]
 pub const PARTIAL_LISTING: &str =
     "the listing may have a further page; set `next` or `complete = true` in [effects]";
 

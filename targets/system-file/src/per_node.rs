@@ -81,7 +81,6 @@ impl SystemConfig {
     }
 
     /// The settings that steps can change, in a cluster of so many nodes.
-    #[doc(hidden)]
     pub fn per_node_settings(&self, count: u8) -> Vec<PerNodeSetting> {
         let Some(template) = &self.start_template else { return Vec::new() };
         let (topology, mut all_values) = (template.file.topology(count), template.file.settings());
@@ -115,7 +114,6 @@ impl SystemConfig {
     }
 
     /// The images that can replace a node's first one, each after the setting and its value.
-    #[doc(hidden)]
     pub fn images_by_setting(&self, count: u8, node: usize) -> Vec<(String, String, String)> {
         let image = |Self { description, .. }: &Self| {
             description.image_of(&description.topology(count).nodes().get(node)?.role, false)
@@ -125,7 +123,6 @@ impl SystemConfig {
     }
 
     /// The programs that only a changed node starts, each with the `PATH` that the file gives it.
-    #[doc(hidden)]
     pub fn later_programs(&self) -> BTreeSet<(String, Option<String>)> {
         let programs = |Self { description: file, .. }: &Self, settings: &NodeSettings| {
             let topology = file.topology(1);

@@ -19,7 +19,6 @@ const LIMIT_MARGIN_BYTES: usize = 16 << 10;
 
 impl super::SystemFile {
     /// The commands of all invariants, as their results name them.
-    #[doc(hidden)]
     pub fn invariant_commands(&self) -> impl Iterator<Item = String> {
         let list = self.membership.iter().filter_map(|it| Some(shown(&it.list_step()?)));
         self.cluster

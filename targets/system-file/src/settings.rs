@@ -59,7 +59,6 @@ impl SystemFile {
     }
 
     /// The values with which a hunt may begin. The last version would leave nothing to upgrade.
-    #[doc(hidden)]
     pub fn initial_settings(&self) -> BTreeMap<String, Vec<String>> {
         let mut settings = self.settings();
         for (name, _) in self.per_node_names().filter(|(_, path)| path.is_some()) {

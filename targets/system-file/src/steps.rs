@@ -192,12 +192,10 @@ pub(super) enum NodeCondition {
 
 impl FaultCommand {
     /// Whether it runs on a stopped node.
-    #[doc(hidden)]
     pub fn is_offline(&self) -> bool {
         self.when == Some(NodeCondition::Stopped)
     }
 
-    #[doc(hidden)]
     pub fn uses_shared_directory(&self) -> bool {
         let mut words = self.undo.iter().chain([&self.run]).flat_map(Command::words).flatten();
         words.any(|word| word.replace("{{", "").contains("{shared}"))

@@ -19,7 +19,6 @@ const BUILT_IN_TIMEOUT: Duration = Duration::from_secs(2);
 impl Operator {
     /// A node's version on one line, or why it gave none; nothing if there is no way to ask it.
     /// Must run in the clients' network.
-    #[doc(hidden)]
     pub fn version_of(
         &self,
         node: NodeId,

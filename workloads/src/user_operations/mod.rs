@@ -2,7 +2,6 @@
 //! generated.
 
 mod pools;
-#[doc(hidden)]
 pub mod rounds;
 
 use crate::generator::Update;
@@ -206,7 +205,6 @@ impl UserOperations {
     }
 
     /// One of each that has waited for a saved value of this result.
-    #[doc(hidden)]
     pub fn enabled_by(&mut self, op: &Op, result: &Datum, stream: &mut Stream) -> Vec<Op> {
         let is_waiting = |it: &UserOperation| !self.is_ready(&it.value, it.keyed.then_some(1));
         let waiting = Vec::from_iter((0..self.all.len()).filter(|at| is_waiting(&self.all[*at].1)));
@@ -215,7 +213,6 @@ impl UserOperations {
     }
 
     /// These operations with the saved values of a history, and unique numbers that it lacks.
-    #[doc(hidden)]
     pub fn continuing(&self, history: &History) -> Self {
         let per_operation = self.all.iter().map(|it| count_unique(&it.1.value)).max().unwrap_or(0);
         // A pool may be drawn any number of times.
@@ -235,7 +232,6 @@ impl UserOperations {
 
     /// An operation of another history, with new arguments if it uses saved values. Nothing if
     /// this history has not produced them.
-    #[doc(hidden)]
     pub fn with_own_saved_values(&mut self, op: &Op, stream: &mut Stream) -> Option<Op> {
         match self.all.iter().position(|(f, it)| *f == op.f && self.uses_saved_value(&it.value)) {
             Some(position) => self.operation(position, op.key.unwrap_or(0), stream),
@@ -253,13 +249,11 @@ impl UserOperations {
     }
 
     /// The same for the rounds of views after the main phase of this history.
-    #[doc(hidden)]
     pub fn for_rounds(&self, history: &History) -> Self {
         Self { last_unique: UNIQUE_IN_FINALS, ..self.continuing(history) }
     }
 
     /// Whether the final operations read every key.
-    #[doc(hidden)]
     pub fn reads_keys_finally(&self) -> bool {
         let reads = |it: &UserOperation| it.is_final && it.keyed && it.read_only;
         self.all.iter().any(|(_, it)| reads(it) && self.has_saved_values(&it.value, &|_| false))

@@ -51,7 +51,6 @@ impl DiskFault {
     }
 
     /// The fault with this id, which only slows the disk down.
-    #[doc(hidden)]
     pub fn delay(id: u32, node: String) -> Self {
         Self { id, node, effect: DiskEffect::Delay }
     }

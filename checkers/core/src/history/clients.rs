@@ -4,9 +4,9 @@
 use super::{EventType, History, Process};
 use rustc_hash::FxHashMap;
 
+#[doc(hidden)]
 impl History {
     /// The client that the file names for the operations of this process.
-    #[doc(hidden)]
     #[inline]
     pub fn client_of(&self, process: Process) -> Process {
         if self.clients.is_empty() {
@@ -16,14 +16,12 @@ impl History {
     }
 
     /// Whether some client has several processes.
-    #[doc(hidden)]
     pub fn has_split_clients(&self) -> bool {
         !self.clients.is_empty()
     }
 
     /// Gives each client one process for all operations that it has completed one after the other.
     /// The others get a process each, since an indeterminate one may take effect at any later time.
-    #[doc(hidden)]
     pub fn join_sessions_of_clients(&mut self) {
         let highest = self.events.iter().filter_map(|event| event.process.number()).max();
         let mut unused = (highest.unwrap_or(0) + 1..=i32::MAX.unsigned_abs()).map(Process::client);

@@ -7,9 +7,9 @@ use super::rename::IGNORED;
 use super::{Event, EventType, History, Process, Value};
 use rustc_hash::FxHashMap;
 
+#[doc(hidden)]
 impl History {
     /// Changes the invocation of an operation, and its completion if it has one.
-    #[doc(hidden)]
     pub fn edit_operation(&mut self, op: Operation, mut edit: impl FnMut(&mut Event)) {
         for index in [op.invoke_index()].into_iter().chain(op.complete_index()) {
             edit(&mut self.events[index]);
@@ -18,7 +18,6 @@ impl History {
     }
 
     /// Turns an operation into notes, which are not checked.
-    #[doc(hidden)]
     pub fn ignore_operation(&mut self, op: Operation) {
         let f = self.symbols.intern(IGNORED);
         self.edit_operation(op, |event| {
@@ -28,7 +27,6 @@ impl History {
     }
 
     /// Says that the nil results of these completions were found, whatever the semantics.
-    #[doc(hidden)]
     pub fn mark_nil_as_found(&mut self, completions: impl IntoIterator<Item = usize>) {
         self.nils.extend(completions.into_iter().map(|index| index as u32));
         self.nils.sort_unstable();
@@ -36,7 +34,6 @@ impl History {
 
     /// Replaces the events by `first`, followed by those of `source` at these indices.
     /// The symbols have to extend those of `source`.
-    #[doc(hidden)]
     pub fn replace_events(&mut self, first: &[Event], source: &Self, indices: &[usize]) {
         self.events.clear();
         self.events.extend(first);
@@ -61,7 +58,6 @@ impl History {
 impl Reading {
     /// Puts the events into the order of their recorded times, instead of that of the file. Each
     /// process keeps its own order. Returns how many were out of order.
-    #[doc(hidden)]
     pub fn sort_by_recorded_times(&mut self) -> usize {
         let raised = std::mem::take(&mut self.history.assumptions.raised_times);
         if raised.is_empty() {

@@ -58,14 +58,12 @@ pub struct FaultAction {
     #[serde(skip_serializing_if = "Not::not")]
     pub has_unrecorded_steps: bool,
     /// What its target starts with afterwards.
-    #[doc(hidden)]
     #[serde(skip_serializing_if = "Option::is_none")]
     pub setting: Option<SettingChange>,
 }
 
 /// A lasting change of a node's version or of another setting.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[doc(hidden)]
 pub struct SettingChange {
     pub name: String,
     pub from: String,

@@ -14,7 +14,6 @@
 
 pub mod absent;
 pub mod activity;
-#[doc(hidden)]
 pub mod assumptions;
 mod balances;
 mod clients;
@@ -23,7 +22,6 @@ mod edit;
 mod edn;
 mod event;
 pub mod fault_action;
-#[doc(hidden)]
 pub mod fields;
 pub mod import;
 pub mod independent;

@@ -36,6 +36,7 @@ impl NilAnswer {
 /// What the field `nil-means` must hold.
 pub(super) const EXPECTED: &str = "expected nil-means to be found, unknown or empty";
 
+#[doc(hidden)]
 impl History {
     /// What this event means by nil, if it is an `ok` whose value is nil.
     pub fn nil_answer(&self, index: usize) -> Option<NilAnswer> {
@@ -73,7 +74,6 @@ impl History {
     }
 
     /// A run's clients leave out the nil that they found. Its phases tell its history from others.
-    #[doc(hidden)]
     pub fn restore_nil_reads_of_a_run(&mut self) {
         if self.symbols.get("phase").is_some() && !self.model().phases.is_empty() {
             for f in ["read", "get"] {

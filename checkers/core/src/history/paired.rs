@@ -46,15 +46,14 @@ impl Paired {
     }
 }
 
+#[doc(hidden)]
 impl History {
     /// The operations of the clients, in order of invocation.
-    #[doc(hidden)]
     pub fn operations(&self) -> &[Operation] {
         &self.paired().operations
     }
 
     /// Where the nemesis speaks, by index.
-    #[doc(hidden)]
     pub fn notes(&self) -> &[u32] {
         &self.paired().notes
     }

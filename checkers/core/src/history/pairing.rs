@@ -48,7 +48,6 @@ impl Operation {
 
     /// Its function.
     #[inline]
-    #[doc(hidden)]
     pub fn f(self) -> Symbol {
         self.f
     }

@@ -107,7 +107,6 @@ impl Symbols {
 
     /// Loads the texts at these places into the processor's cache, and overwrites the places. No
     /// branch depends on a text, so the cache misses overlap.
-    #[doc(hidden)]
     pub fn prefetch_texts(&self, places: &mut [usize]) {
         places.iter_mut().for_each(|place| *place = self.ends.get(*place).map_or(0, |end| *end));
         let last_byte = |end: &usize| self.texts.as_bytes().get(end.wrapping_sub(1)).copied();

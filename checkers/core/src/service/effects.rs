@@ -62,7 +62,6 @@ impl Comparison {
     }
 
     /// Whether the workers have passed those values over, and have not just stopped working.
-    #[doc(hidden)]
     pub fn has_skipped_values(&self) -> bool {
         self.awaits_redelivery() && self.has_latest
     }

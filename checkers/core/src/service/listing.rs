@@ -25,7 +25,6 @@ pub enum Guarantee {
 
 impl Guarantee {
     /// Whether this is the only one of `all` about how often an effect occurs.
-    #[doc(hidden)]
     pub fn is_sole_count(self, all: &[Self]) -> bool {
         all.contains(&self) && all.iter().all(|it| [self, Self::InOrder].contains(it))
     }
@@ -62,7 +61,6 @@ pub struct Listing {
     pub is_separate: bool,
     /// How many values took effect only after the workers were restarted.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[doc(hidden)]
     pub after_restart: Option<usize>,
 }
 
@@ -78,7 +76,6 @@ impl Listing {
 
     /// The same for a command whose usual warnings are known. Returns the values that were not
     /// submitted.
-    #[doc(hidden)]
     pub fn add_output_except(
         &mut self,
         output: &str,

@@ -75,13 +75,11 @@ impl Evaluation {
         }
     }
 
-    #[doc(hidden)]
     pub fn is_violation(&self) -> bool {
         self.is_violation
     }
 
     /// Withdraws a violation, because its command has never been seen to succeed.
-    #[doc(hidden)]
     pub fn blame_command(&mut self) {
         self.is_violation = false;
         self.failure.iter_mut().for_each(|it| *it += " (it failed in the same way before the run)");

@@ -123,7 +123,6 @@ pub enum Exemption {
 }
 
 /// What a reader sees in place of the name of the check `vacuity`.
-#[doc(hidden)]
 pub const ENOUGH_TESTED: &str = "enough tested";
 
 /// What a reader sees before [`Judgement::strongest_held`].
@@ -151,7 +150,6 @@ pub fn unknown_reasons(judgements: &[Judgement]) -> Vec<Reason> {
 }
 
 /// The codes that JSON gives for these reasons, in order and each once.
-#[doc(hidden)]
 pub fn reported(reasons: &[Reason]) -> Vec<Reason> {
     let mut seen = std::collections::BTreeSet::new();
     reasons.iter().map(|it| it.reported()).filter(|reason| seen.insert(*reason)).collect()

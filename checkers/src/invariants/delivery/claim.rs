@@ -18,7 +18,6 @@ pub(super) enum Order {
 
 /// A claim such as `at-least-once+producer-order`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[doc(hidden)]
 pub struct DeliveryClaim {
     once: Once,
     pub(super) order: Order,

@@ -30,7 +30,6 @@ const CHECKER: &str = "delivery";
 
 impl DeliveryClaim {
     /// The figure of the missing messages that indeterminate dequeues have excused.
-    #[doc(hidden)]
     pub const EXCUSED: &str = "missing after indeterminate dequeues";
 
     /// Checks a history of `enqueue`, `dequeue` and `drain`.

@@ -33,7 +33,6 @@ pub struct Interrupts {
 
 impl Interrupts {
     /// As [`Self::listen`], with the failure of a command.
-    #[doc(hidden)]
     pub fn for_command() -> Result<Self, Failure> {
         Self::listen()
             .map_err(|error| Failure::SetUp(format!("cannot install signal handlers: {error}")))

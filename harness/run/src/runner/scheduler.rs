@@ -171,7 +171,6 @@ pub struct Scheduler {
 
 impl Scheduler {
     /// The scheduler of a case's script, or else of its workload.
-    #[doc(hidden)]
     pub fn for_case(case: &TestCase) -> Result<Self, Failure> {
         let (clients, nodes) = (case.spec.clients, case.spec.nodes);
         // Listed calls are sent in batches, and nothing else may change the data.

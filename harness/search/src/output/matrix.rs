@@ -93,7 +93,6 @@ impl MatrixRow {
         arguments.strip_prefix("--workload ").or(arguments.strip_prefix("--set "))
     }
 
-    #[doc(hidden)]
     pub fn name(&self) -> String {
         if let Some(variant) = self.variant() {
             return format!("{} (none; {variant})", self.target);

@@ -50,13 +50,10 @@ pub struct Adaptation {
     /// Whether the user has set the interval or the length of faults.
     pub has_fixed_rhythm: bool,
     /// How many operations have to succeed before the first fault, and after the end of each.
-    #[doc(hidden)]
     pub work_between_faults: Option<u64>,
     /// The faults that are planned to begin before this time run one at a time, in their order.
-    #[doc(hidden)]
     pub opening_ms: u64,
     /// Whether the disks are synced when the main phase begins.
-    #[doc(hidden)]
     pub syncs_at_start: bool,
 }
 
@@ -192,7 +189,6 @@ impl<E: Environment> Engine<E> {
     }
 
     /// Whether the main phase should go on, because the boots of hosts do not count as its time.
-    #[doc(hidden)]
     pub fn makes_up_for_boots(&self) -> bool {
         let is_due = |it: &Schedule| self.cluster.now_ms < it.settings.main_phase_ms + it.boot_ms;
         self.schedule.as_ref().is_some_and(|it| it.boot_ms > 0 && is_due(it))

@@ -116,7 +116,6 @@ impl ClientConfig {
         OPERATIONS.iter().filter_map(|operation| Some((*operation, self.request(operation)?)))
     }
 
-    #[doc(hidden)]
     pub fn set(&mut self, key: &'static str, value: Value) {
         self.values.insert(key, value);
     }
@@ -133,19 +132,16 @@ impl ClientConfig {
         self.requests.entry(operation).or_insert(request.into());
     }
 
-    #[doc(hidden)]
     pub fn default_operation(&mut self, name: &'static str, operation: Operation) {
         self.requests.entry(name).or_insert(operation);
     }
 
     /// How often an indeterminate request of this operation is sent again.
-    #[doc(hidden)]
     pub fn retries(&self, operation: &str) -> u8 {
         self.requests.get(operation).and_then(|it| it.retry).or(self.get(RETRY.name)).unwrap_or(0)
     }
 
     /// Whether a header of this operation names its value, so that a server can tell a repetition.
-    #[doc(hidden)]
     pub fn has_idempotency_key(&self, operation: &str) -> bool {
         self.requests
             .get(operation)
@@ -153,7 +149,6 @@ impl ClientConfig {
     }
 
     /// The same without secrets: what may be stored or shown.
-    #[doc(hidden)]
     pub fn redacted(&self) -> Self {
         let mut redacted = self.clone();
         redacted.values.retain(|name, value| {
@@ -168,7 +163,6 @@ impl ClientConfig {
     }
 
     /// Whether an operation may take several requests, not counting redirects.
-    #[doc(hidden)]
     pub fn has_sequence(&self, operation: &str) -> bool {
         self.requests
             .get(operation)
@@ -187,7 +181,6 @@ impl ClientConfig {
     }
 
     /// Applies the rules that follow from the declarations of keys.
-    #[doc(hidden)]
     pub fn check_keys(&self, selected: &dyn ClientDriver) -> Result<(), ConfigError> {
         for key in selected.keys() {
             let Some(value) = self.values.get(key.name) else { continue };

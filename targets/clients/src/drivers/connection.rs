@@ -59,20 +59,15 @@ pub struct Connection<'a> {
     /// How many clients the run wants.
     pub count: u32,
     /// The range of `--value-size`.
-    #[doc(hidden)]
     pub value_size: Option<(u32, u32)>,
-    #[doc(hidden)]
     pub sql: Option<&'a super::SqlForms>,
-    #[doc(hidden)]
     pub connect_commands: Option<ConnectCommands>,
     /// Views only need to know that a call has ended, and not that it had no effect.
-    #[doc(hidden)]
     pub compares_views: bool,
 }
 
 impl<'a> Connection<'a> {
     /// For one client with the default options, and without a log.
-    #[doc(hidden)]
     pub fn new(
         folder: &'a Path,
         system: &'a Start,

@@ -93,7 +93,6 @@ impl ConfigError {
     }
 
     /// The same with the table that it is in.
-    #[doc(hidden)]
     pub fn within(self, table: &str) -> Self {
         match self {
             Self::Invalid(message) => Self::Invalid(format!("{table} {message}")),

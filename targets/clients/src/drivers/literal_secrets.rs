@@ -9,7 +9,6 @@ use targets_core::secrets::{secrets_in_address, secrets_in_field};
 
 impl ClientConfig {
     /// The values that [`Self::redacted`] leaves out, and that a system may print or store.
-    #[doc(hidden)]
     pub fn literal_secrets(&self) -> Vec<String> {
         // A key that is a single string is a credential, whatever its name.
         let of_keys = self.secret_values().flat_map(|value| literal_secrets("secret", value));

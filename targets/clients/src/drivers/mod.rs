@@ -44,7 +44,6 @@ pub use error::ConfigError;
 pub use http::HttpClient;
 pub use http::IGNORES_IF_NONE_MATCH;
 pub use http::{BODY_BYTES_MAX, HttpProbe, Page, StorableHeaders, storable_headers};
-#[doc(hidden)]
 pub use none::NAME as NO_CLIENT;
 pub use program::ProgramClient;
 pub(crate) use request::one_or_several;
@@ -214,7 +213,6 @@ pub trait ClientDriver: Debug + Sync {
     }
 
     /// Whether its clients answer the operation [`VERSION`].
-    #[doc(hidden)]
     fn finds_version(&self) -> bool {
         false
     }
@@ -225,7 +223,6 @@ pub trait ClientDriver: Debug + Sync {
     }
 
     /// Whether even a read may change the system, for example by creating a missing table.
-    #[doc(hidden)]
     fn reads_may_write(&self, _client: &ClientConfig) -> bool {
         self.creates_schema() || self.starts_processes()
     }

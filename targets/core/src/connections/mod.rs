@@ -46,7 +46,6 @@ pub enum ConnectionEffect {
     /// The reply is held, so that its caller can be killed before it acts on it.
     KillCaller,
     /// Nothing happens to it. Under [`OBSERVER_ID`], its calls are counted.
-    #[doc(hidden)]
     Observe,
 }
 
@@ -93,7 +92,6 @@ pub struct ConnectionFault {
     /// The status of an HTTP error.
     pub status: u16,
     /// Whether the reset after a lost reply is put off until the rest of a pipeline has arrived.
-    #[doc(hidden)]
     pub awaits_pipeline: bool,
 }
 
@@ -131,16 +129,12 @@ pub struct Hits {
     /// The first of them.
     pub first: Vec<Hit>,
     /// What an observer has seen.
-    #[doc(hidden)]
     pub calls: Vec<Call>,
     /// The requests on its own links, by name.
-    #[doc(hidden)]
     pub activity: BTreeMap<String, CallActivity>,
     /// Of a slowdown.
-    #[doc(hidden)]
     pub slowed_functions: BTreeSet<String>,
     /// What a slowdown without a function has found: a node, a kind of thread, and its function.
-    #[doc(hidden)]
     pub frequent_functions: Vec<(crate::links::NodeId, String, String)>,
 }
 
@@ -211,7 +205,6 @@ pub struct CallActivity {
 
 impl Hits {
     /// `first` has the age in microseconds and the text of each.
-    #[doc(hidden)]
     pub fn new(count: u64, first: impl Iterator<Item = (u64, String)>) -> Self {
         let first = first.map(|(age_us, text)| Hit { age_us, text }).collect();
         Self { count, first, ..Self::default() }

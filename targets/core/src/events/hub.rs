@@ -178,10 +178,8 @@ pub struct Trigger {
     /// How many such events pass first.
     pub skipped: u32,
     /// If it has one, each node's events count only from there.
-    #[doc(hidden)]
     pub context: Option<Context>,
     /// If it has one, each node's events count only from its latest such file operation.
-    #[doc(hidden)]
     pub anchor: Option<Event>,
 }
 
@@ -207,17 +205,14 @@ pub struct EventCount {
     pub bursts: u64,
     /// The nodes that had it. It is empty in the runs of earlier releases.
     #[serde(default)]
-    #[doc(hidden)]
     pub nodes: Vec<NodeId>,
     /// The kinds of file operation that followed its first occurrence, in order and as text.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    #[doc(hidden)]
     pub successors: Vec<String>,
 }
 
 /// A kind of file operation that a fault has hit without waiting for it.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-#[doc(hidden)]
 pub struct HitOperation {
     pub event: Event,
     pub while_starting: bool,
@@ -284,13 +279,11 @@ impl EventHub {
     }
 
     /// Replaces the real time, of which only differences matter.
-    #[doc(hidden)]
     pub fn set_virtual_time(&self, now: Instant) {
         self.state().virtual_now = Some(now);
     }
 
     /// Whether a trigger has fired and is still there.
-    #[doc(hidden)]
     pub fn has_fired(&self, node: NodeId) -> bool {
         self.state().armed.values().any(|armed| armed.fired_on == Some(node))
     }
@@ -323,20 +316,17 @@ impl EventHub {
         }
     }
 
-    #[doc(hidden)]
     pub fn node_reconnects(&self, node: NodeId) {
         self.state().enter_context(node, Context::Reconnection);
     }
 
     /// Whether a trigger waits for a read, which a cache would hide.
-    #[doc(hidden)]
     pub fn awaits_read(&self) -> bool {
         let is_read = |it: &Event| matches!(it, Event::File { operation: FileOperation::Read, .. });
         self.state().armed.values().any(|armed| is_read(&armed.trigger.event))
     }
 
     /// The functions whose calls on this node a trigger waits for, or holds.
-    #[doc(hidden)]
     pub fn awaited_calls(&self, node: NodeId) -> Vec<String> {
         let function = |Armed { trigger, .. }: &Armed| match &trigger.event {
             Event::Call { function } if trigger.nodes.contains(&node) => Some(function.clone()),
@@ -346,7 +336,6 @@ impl EventHub {
     }
 
     /// Reports an event for which `thread` waits. If it fires a trigger, it has to be held.
-    #[doc(hidden)]
     pub fn observe_held(
         &self,
         node: NodeId,
@@ -396,7 +385,6 @@ impl EventHub {
     }
 
     /// Reports that a fault of the whole disk has failed this operation.
-    #[doc(hidden)]
     pub fn operation_fails(&self, node: NodeId, event: &Event) {
         let mut state = self.state();
         let phase = state.phases.get(&node).filter(|it| !matches!(it, Phase::Dying { .. }));
@@ -405,7 +393,6 @@ impl EventHub {
         }
     }
 
-    #[doc(hidden)]
     pub fn hits(&self) -> Vec<HitOperation> {
         self.state().hits.iter().cloned().collect()
     }
@@ -423,7 +410,6 @@ impl EventHub {
         self.state().counts.iter().map(count).collect()
     }
 
-    #[doc(hidden)]
     pub fn node_starts(&self, node: NodeId) {
         let mut state = self.state();
         let starting = Phase::Starting { since: state.now(), last_file_use: None };
@@ -458,14 +444,12 @@ impl EventHub {
     }
 
     /// Lets the held operation of a node go on.
-    #[doc(hidden)]
     pub fn release(&self, node: NodeId) {
         self.take_held(node);
     }
 
     /// Ends the held operation of a node that is about to be killed. A thread cannot die while it
     /// waits for the disk and must not act on the response, so `kill` gets it first.
-    #[doc(hidden)]
     pub fn abandon(&self, node: NodeId, kill: impl FnOnce(i32)) {
         if let Some(phase) = self.state().phases.get_mut(&node) {
             *phase = Phase::Dying { was_starting: phase.is_starting() };

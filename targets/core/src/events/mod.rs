@@ -78,11 +78,9 @@ impl FileOperation {
         [Self::Write, Self::Fsync, Self::Rename, Self::Unlink, Self::Truncate];
 
     /// The others. They store no data, so the moment after one is like that before the next event.
-    #[doc(hidden)]
     pub const ONLY_BEFORE: [Self; 4] = [Self::Read, Self::Open, Self::Create, Self::Allocate];
 
     /// The last event of this operation on a file, from which a trigger can count.
-    #[doc(hidden)]
     pub fn last_event(self, path: &str) -> Event {
         Event::File { is_after: Self::ALL.contains(&self), operation: self, path: path.to_owned() }
     }

@@ -44,7 +44,6 @@ pub fn request(op: &Op) -> Option<LogRequest> {
 }
 
 /// The poll that continues after these entries; nothing at the end of the log.
-#[doc(hidden)]
 pub fn next_poll(poll: &Op, entries: &Datum) -> Option<Op> {
     let last = entries.to_json().as_array()?.last()?.get(0)?.as_i64()?;
     Some(Op { value: Datum::Int(last.checked_add(1)?), ..poll.clone() })

@@ -44,7 +44,6 @@ pub enum Endpoint {
 
 impl Endpoint {
     /// Its place among the endpoints of so many nodes: the clients are behind them.
-    #[doc(hidden)]
     pub fn position(self, nodes: usize) -> usize {
         match self {
             Self::Node(node) => usize::from(node.0),
@@ -53,7 +52,6 @@ impl Endpoint {
     }
 
     /// The endpoint at a place among those of so many nodes.
-    #[doc(hidden)]
     pub fn at(position: usize, nodes: usize) -> Self {
         if position == nodes { Self::Clients } else { Self::Node(NodeId(position as u8)) }
     }

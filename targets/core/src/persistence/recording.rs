@@ -25,7 +25,6 @@ pub struct Recording {
     weight: u64,
     is_truncated: bool,
     /// When a process other than the node's own first created a file.
-    #[doc(hidden)]
     pub first_helper_ns: Option<u64>,
 }
 
@@ -57,18 +56,15 @@ impl CrashState {
 
 impl Recording {
     /// `is_truncated` says that earlier operations were discarded.
-    #[doc(hidden)]
     pub fn new(start: Pending, is_truncated: bool) -> Self {
         Self { start, is_truncated, ..Self::default() }
     }
 
-    #[doc(hidden)]
     pub fn push(&mut self, time_ns: u64, operation: Operation) {
         self.weight += 128 + operation.updates().iter().map(|it| it.weight()).sum::<u64>();
         self.operations.push((time_ns, operation));
     }
 
-    #[doc(hidden)]
     pub fn weight(&self) -> u64 {
         self.weight
     }
@@ -210,14 +206,11 @@ impl Classes {
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct Rewrite {
-    #[doc(hidden)]
     pub changes: Vec<Change>,
     /// Files that no image will have again.
-    #[doc(hidden)]
     pub discarded: Vec<Inode>,
     /// The level of the image's recording, the time of its power failure, and how many operations
     /// of that same time precede the failure.
-    #[doc(hidden)]
     #[serde(default)]
     pub instant: (usize, u64, usize),
 }

@@ -16,11 +16,9 @@ pub struct DiskOptions {
     /// After its nth power failure, the data is copied to this absolute path followed by `-n`.
     pub image_prefix: Option<OsString>,
     /// Whether it records its operations, with the markers of values.
-    #[doc(hidden)]
     #[serde(default)]
     pub traces_markers: bool,
     /// Whether that trace also has call stacks, if the node is a real process.
-    #[doc(hidden)]
     #[serde(default)]
     pub records_stacks: bool,
 }
@@ -42,10 +40,8 @@ pub enum DiskRequest {
     /// Makes everything durable that a running node has written so far.
     Sync,
     /// Answered with [`DiskReply::MarkerTrace`].
-    #[doc(hidden)]
     ReadMarkerTrace,
     /// Copies the data to this absolute path, unless that exists or they take more bytes than this.
-    #[doc(hidden)]
     ExportIfSmall(OsString, u64),
 }
 
@@ -58,7 +54,6 @@ pub enum DiskReply {
     Done,
     PowerFailures(PowerFailures),
     Recording(Box<Recording>),
-    #[doc(hidden)]
     MarkerTrace(Trace),
 }
 

@@ -38,7 +38,6 @@ pub struct SurvivorsError;
 
 impl Survivors {
     /// Those of [`Environment::power_off`](crate::environment::Environment::power_off).
-    #[doc(hidden)]
     pub fn of_seed(torn: Option<u64>) -> Self {
         Self(torn.map_or(Choice::Only(Vec::new()), Choice::Random))
     }

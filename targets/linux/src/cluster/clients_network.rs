@@ -14,7 +14,6 @@ pub struct ClientsNetwork(pub(super) Option<Arc<OwnedFd>>, pub(super) Option<Nam
 
 impl ClientsNetwork {
     /// The network that this process is in.
-    #[doc(hidden)]
     pub const OWN: Self = Self(None, None);
 
     /// Moves the calling thread there, for good. Sockets that it opened before stay where they are.
@@ -43,7 +42,6 @@ impl ClientsNetwork {
     }
 
     /// What runs commands there, on the controller's machine.
-    #[doc(hidden)]
     pub fn shell(&self) -> Arc<dyn NodeShell> {
         Arc::new(ControllerShell(self.clone()))
     }

@@ -97,7 +97,6 @@ pub trait Deployment: std::fmt::Debug + Send + Sync {
     }
 
     /// Where each node runs; empty if all are on the controller's machine.
-    #[doc(hidden)]
     fn locate_nodes(&self) -> Vec<NodeLocation> {
         Vec::new()
     }
@@ -113,13 +112,11 @@ pub trait Deployment: std::fmt::Debug + Send + Sync {
     }
 
     /// Whether the nodes have storage that this run did not create, so that it may not be empty.
-    #[doc(hidden)]
     fn may_hold_earlier_data(&self) -> bool {
         self.outlives_run()
     }
 
     /// Whether another run at the same time would write to the same storage.
-    #[doc(hidden)]
     fn shares_storage(&self) -> bool {
         self.outlives_run()
     }
@@ -218,12 +215,10 @@ pub struct Announcer {
 }
 
 impl Announcer {
-    #[doc(hidden)]
     pub fn announce(&self, node: NodeId, note: Note) {
         self.desk.tell(node, NodeEvent::Note(note));
     }
 
-    #[doc(hidden)]
     pub fn has_link_faults(&self) -> Arc<AtomicBool> {
         Arc::clone(&self.has_link_faults)
     }
@@ -233,7 +228,6 @@ impl Announcer {
 const EVENT_LINE_BYTES_MAX: usize = 4096;
 
 impl RealCluster {
-    #[doc(hidden)]
     pub fn assemble(parts: Parts) -> Self {
         let Parts { nodes, desk, addresses, network, namespaces, children, capabilities } = parts;
         Self {
@@ -261,19 +255,16 @@ impl RealCluster {
     }
 
     /// Lets clients resolve the names of nodes through this file.
-    #[doc(hidden)]
     pub fn with_names(mut self, names: Option<NameFile>) -> Self {
         self.names = names;
         self
     }
 
-    #[doc(hidden)]
     pub fn shells(&self) -> Vec<Option<Arc<dyn NodeShell>>> {
         self.nodes.iter().map(|node| node.shell()).collect()
     }
 
     /// To be called before the first start.
-    #[doc(hidden)]
     pub fn observe_starts(&self, observer: Box<dyn output::StartObserver>) {
         self.desk.observe_starts(observer);
     }
@@ -327,7 +318,6 @@ impl RealCluster {
 
     /// Lets the kernel forward the links without a fault, whose counters then miss most packets.
     /// To be called after [`Self::watch_events`]. After an error, all links work as before.
-    #[doc(hidden)]
     pub fn offload_clear_links(&mut self) -> Result<(), EnvironmentError> {
         self.network.switch()?.offload_clear_links().map_err(|error| EnvironmentError::Failed {
             what: "forwarding in the kernel".to_owned(),
@@ -336,7 +326,6 @@ impl RealCluster {
     }
 
     /// Observes how the child processes of nodes end. To be called before the first start.
-    #[doc(hidden)]
     pub fn watch_children(&mut self) -> std::io::Result<ChildWatch> {
         let watch = self.child_watch.take().map_or_else(ChildWatch::start, Ok)?;
         Ok(self.child_watch.insert(watch).clone())
@@ -389,7 +378,6 @@ impl RealCluster {
     }
 
     /// Prepares a node that does not start with the others.
-    #[doc(hidden)]
     pub fn set_up_spare(&mut self, node: NodeId) -> Result<(), EnvironmentError> {
         self.node(node)?.set_up()
     }

@@ -50,7 +50,6 @@ pub struct NodeSpec {
     /// Its image after an upgrade.
     pub upgraded_image: Option<String>,
     /// Its image by the name and the value of the setting that selects it.
-    #[doc(hidden)]
     pub images_by_setting: Vec<(String, String, String)>,
     /// The port that accepts connections once it is ready; 0 if it has none.
     pub ready_port: u16,
@@ -90,19 +89,16 @@ impl ClusterSpec {
         }
     }
 
-    #[doc(hidden)]
     pub fn node_ids(&self) -> impl Iterator<Item = NodeId> + use<> {
         (0..self.nodes).map(NodeId)
     }
 
-    #[doc(hidden)]
     pub fn node_dir(&self, node: NodeId) -> PathBuf {
         self.run_dir.join("nodes").join(node.to_string())
     }
 
     /// The first step of every deployment: checks the size, creates the nodes' directories, and
     /// returns the desk that collects their news.
-    #[doc(hidden)]
     pub fn begin(&self) -> Result<Arc<NewsDesk>, ClusterError> {
         if self.nodes == 0 || self.nodes > NODES_MAX {
             return Err(ClusterError::Nodes { nodes: self.nodes });
@@ -115,7 +111,6 @@ impl ClusterSpec {
     }
 
     /// Writes the host names of the nodes of a user's system. Bundled nodes use addresses.
-    #[doc(hidden)]
     pub fn write_hosts(&self, addresses: &[SocketAddr]) -> Result<Option<NameFile>, ClusterError> {
         let hosts =
             (!self.node_specs.is_empty()).then(|| NameFile::hosts(&self.run_dir, addresses));
@@ -125,7 +120,6 @@ impl ClusterSpec {
     }
 
     /// Writes every node's file into its directory, and returns the contents.
-    #[doc(hidden)]
     pub fn write_node_files(&self, addresses: &[SocketAddr]) -> Result<Vec<Vec<u8>>, ClusterError> {
         let write = |node| {
             let path = process::node_file(&self.node_dir(node));
@@ -174,7 +168,6 @@ pub enum ClusterError {
 }
 
 impl ClusterError {
-    #[doc(hidden)]
     pub fn environment(error: impl std::error::Error + Send + Sync + 'static) -> Self {
         Self::Environment(Box::new(error))
     }

@@ -239,7 +239,6 @@ impl Engine {
     }
 
     /// What the engine knows of a container.
-    #[doc(hidden)]
     pub fn inspect(&self, id: &str) -> Result<Value, EngineError> {
         self.call("inspect a container", "GET", &format!("/containers/{id}/json"), &Value::Null)
     }

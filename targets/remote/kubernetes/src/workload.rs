@@ -190,7 +190,6 @@ impl Workload {
     }
 
     /// Makes [`Self::release`] leave the Lease, which tells `heal` what has to become Ready.
-    #[doc(hidden)]
     pub fn leave_lease(&self) {
         self.shared.lease.let_expire();
     }

@@ -18,7 +18,6 @@ pub struct HostSettings {
     /// A command that runs its further arguments on the host, in place of SSH.
     pub transport: Option<Vec<String>>,
     /// Where that command runs, if not in the current directory.
-    #[doc(hidden)]
     #[serde(default)]
     pub transport_directory: Option<std::path::PathBuf>,
     /// Options of `ssh`, beside those of the user's configuration.
@@ -36,11 +35,9 @@ pub struct HostSettings {
     /// Whether commands of the system's file may run beside such a service.
     pub may_run_commands: bool,
     /// Present if the run may cut the host's power.
-    #[doc(hidden)]
     #[serde(default)]
     pub power: Option<PowerSwitch>,
     /// This program for hosts of the other architecture, and the version that it has to print.
-    #[doc(hidden)]
     #[serde(default)]
     pub other_binary: Option<(std::path::PathBuf, String)>,
 }

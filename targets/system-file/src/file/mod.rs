@@ -88,7 +88,6 @@ pub(crate) struct Mounts {
 
 impl SystemFile {
     /// A file with only these two tables.
-    #[doc(hidden)]
     pub fn new(system: Start, client: ClientConfig) -> Self {
         Self {
             system,
@@ -127,26 +126,22 @@ impl SystemFile {
 
     /// Whether it gets the defaults of a service: it lists effects, has a mock, or has no leader
     /// and a role that only other nodes call.
-    #[doc(hidden)]
     pub fn is_service(&self) -> bool {
         let is_backend = |role: &Role| role.with.is_none() && !role.serves_clients();
         self.has_effects_or_mock() || self.roles.values().any(is_backend) && !self.finds_leader()
     }
 
     /// Only these were services up to version 0.2.0, whose stored simulations have to replay.
-    #[doc(hidden)]
     pub fn has_effects_or_mock(&self) -> bool {
         self.effects.is_some() || self.roles.values().any(|role| role.mock)
     }
 
     /// The bind mounts and volumes of its Compose project that get no private copy.
-    #[doc(hidden)]
     pub fn shared_mounts(&self) -> &[String] {
         self.mounts.as_ref().map_or(&[], |mounts| &mounts.shared)
     }
 
     /// Whether the user declares that its mounts hold only programs and settings.
-    #[doc(hidden)]
     pub fn mounts_have_no_data(&self) -> bool {
         self.mounts.as_ref().is_some_and(|mounts| mounts.no_data)
     }
@@ -364,7 +359,6 @@ impl SystemFile {
     }
 
     /// The consistency model of its protocol.
-    #[doc(hidden)]
     pub fn default_claim(&self) -> Option<&'static str> {
         // An isolation level says nothing about the user's own operations.
         self.driver().ok().filter(|_| self.workload.is_none())?.claim(&self.system, &self.client)

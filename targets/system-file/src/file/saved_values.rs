@@ -17,7 +17,6 @@ fn names_used_by(part: &impl Serialize) -> Vec<String> {
 
 impl SystemFile {
     /// The names that the processes of this role are started with.
-    #[doc(hidden)]
     pub fn saved_values_at_start(&self, role: &Role) -> Vec<String> {
         names_used_by(&[false, true].map(|is_upgraded| role.over(&self.system, is_upgraded)))
     }

@@ -10,7 +10,6 @@ pub(super) const SETUP: &str = "setup";
 impl SystemFile {
     /// The nodes that start after the setup: those that ask for it, those that wait for such a
     /// node, and the workers on which no step of the setup runs.
-    #[doc(hidden)]
     pub fn nodes_after_setup(&self, topology: &Topology) -> Vec<NodeId> {
         let (mut late, needed) = (Vec::new(), self.nodes_named_by_setup(topology));
         let mut awaited = Vec::from_iter((!self.roles.contains_key(SETUP)).then_some(SETUP));

@@ -388,10 +388,8 @@ fn check_nesting(value: &Value) -> Result<(), ConfigError> {
 
 impl SystemFile {
     /// The most nodes of a run.
-    #[doc(hidden)]
     pub const NODES_MAX: usize = NODES_MAX;
 
-    #[doc(hidden)]
     pub fn is_valid_role_name(name: &str) -> bool {
         check_name("", name).is_ok()
     }

@@ -9,7 +9,6 @@ use targets_clients::user_workload::{TEXT_CLIENTS, UserOperation, UserWorkload};
 impl SystemFile {
     /// Whether the requests and arguments of `[workload]` are drawn from pools. The files of
     /// earlier releases meet none of these conditions, so their texts stay literal.
-    #[doc(hidden)]
     pub fn has_operation_templates(&self) -> bool {
         self.workload.as_ref().is_some_and(|workload| {
             !workload.pools.is_empty()
@@ -20,7 +19,6 @@ impl SystemFile {
     }
 
     /// Whether the system is its own model: the answers of its read-only operations are compared.
-    #[doc(hidden)]
     pub fn compares_views(&self) -> bool {
         self.has_operation_templates() && self.workload.iter().all(UserWorkload::has_no_program)
     }
@@ -30,7 +28,6 @@ impl SystemFile {
     }
 
     /// `[workload]` as generators and clients get it: everything that is drawn is in `value`.
-    #[doc(hidden)]
     pub fn expanded_workload(&self) -> Option<UserWorkload> {
         let mut workload = self.workload.clone()?;
         if self.has_operation_templates() {
@@ -44,7 +41,6 @@ impl SystemFile {
     }
 
     /// A call as its user would write it: the request, or else the operation and its argument.
-    #[doc(hidden)]
     pub fn describe_call(&self, name: &str, argument: &Value) -> String {
         let text_of = |value: &Value| value.as_str().map_or_else(|| value.to_string(), Into::into);
         let written = self.workload.as_ref().and_then(|it| it.operations.get(name));

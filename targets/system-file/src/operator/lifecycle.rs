@@ -92,28 +92,24 @@ impl Operator {
     }
 
     /// Begins the set-up steps that do not wait for the nodes to be ready.
-    #[doc(hidden)]
     pub fn begin_early_setup(self: &Arc<Self>) {
         let steps = self.setup_steps().filter(|(step, _)| step.before_ready);
         self.begin_job(Owner::Cluster, StepList::Setup, steps);
     }
 
     /// Begins the `after-start` steps of a node whose process has just been started.
-    #[doc(hidden)]
     pub fn begin_after_start(self: &Arc<Self>, node: NodeId) {
         let steps = self.config.description.cluster.after_start.iter();
         let steps = steps.filter(|step| self.topology.select(step.on.as_deref()).contains(&node));
         self.begin_job(Owner::Node(node), StepList::AfterStart, steps.map(|step| (step, node)));
     }
 
-    #[doc(hidden)]
     pub fn run_setup_steps(&self, interrupted: &dyn Fn() -> bool) -> Result<(), StepError> {
         self.await_jobs(|owner| owner == Owner::Cluster, interrupted)?;
         let mut steps = self.setup_steps().filter(|(step, _)| !step.before_ready);
         steps.try_for_each(|it| self.run_until_deadline(it, StepList::Setup, interrupted))
     }
 
-    #[doc(hidden)]
     pub fn await_readiness(&self, interrupted: &dyn Fn() -> bool) -> Result<(), StepError> {
         self.await_jobs(|_| true, interrupted)?;
         let mut steps = self.on_their_nodes(&self.config.description.cluster.ready);
@@ -122,7 +118,6 @@ impl Operator {
 
     /// The steps in the background that keep failing; with `overdue`, only those past their
     /// timeout.
-    #[doc(hidden)]
     pub fn failing_steps(&self, overdue: bool) -> Vec<StepError> {
         let failures =
             Vec::from_iter(self.jobs().pending.values().flat_map(|it| it.failure.clone()));
@@ -131,7 +126,6 @@ impl Operator {
     }
 
     /// Ends the steps in the background.
-    #[doc(hidden)]
     pub fn cancel_steps(&self) {
         self.jobs().pending.clear();
     }

@@ -32,7 +32,6 @@ mod rules;
 mod tests;
 
 pub use super::outcome::{is_acknowledgement, is_metadata};
-#[doc(hidden)]
 pub use super::outcome::{is_owner, reports_absence};
 pub use super::remark::Remark;
 pub use detect::detect;
@@ -168,7 +167,6 @@ impl<R: BufRead> Events<R> {
         Self { source, name: name.to_owned(), ended: false }
     }
 
-    #[doc(hidden)]
     #[must_use]
     pub fn with_fields(mut self, fields: &FieldPolicy) -> Self {
         match &mut self.source {
@@ -179,7 +177,6 @@ impl<R: BufRead> Events<R> {
         self
     }
 
-    #[doc(hidden)]
     pub fn assumptions(&self) -> Assumptions {
         match &self.source {
             Source::Jsonl(events) => events.assumptions().clone(),

@@ -44,7 +44,6 @@ pub struct Reading {
 
 impl Reading {
     /// A history whose file is no longer at hand.
-    #[doc(hidden)]
     pub fn of(history: History) -> Self {
         Self { history, torn: None, remarks: Vec::new(), lines: Vec::new() }
     }
@@ -230,7 +229,6 @@ impl<R: BufRead> Events<R> {
         &self.parser.symbols
     }
 
-    #[doc(hidden)]
     pub fn assumptions(&self) -> &Assumptions {
         &self.parser.assumptions
     }

@@ -5,7 +5,6 @@ use serde::{Deserialize, Serialize};
 
 /// A fault, or its end, has changed how far the wall clock of a node is ahead.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[doc(hidden)]
 pub struct ClockJump {
     pub node: String,
     /// The fault that has begun or ended.

@@ -105,9 +105,9 @@ impl RunModel {
     }
 }
 
+#[doc(hidden)]
 impl History {
     /// What the notes say about the run. The operations need not be well-formed.
-    #[doc(hidden)]
     pub fn model(&self) -> &RunModel {
         self.model.get_or_init(|| {
             let mut model = Box::<RunModel>::default();
@@ -131,7 +131,6 @@ impl History {
     }
 
     /// The index of the last operation that a node has acknowledged.
-    #[doc(hidden)]
     pub fn last_success_on(&self, node: &str) -> Option<usize> {
         let node = Some(self.symbols.get(node)?);
         self.events.iter().rposition(|it| it.kind == super::EventType::Ok && it.node == node)

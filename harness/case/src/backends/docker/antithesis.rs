@@ -119,7 +119,6 @@ pub fn load(given: &Path) -> Result<SystemConfig, Failure> {
 impl Project {
     /// Starts the project of `run --antithesis`, unless this process is the controller that was
     /// started for it.
-    #[doc(hidden)]
     pub fn start_for(spec: &CaseSpec) -> Result<Option<Self>, Failure> {
         if !spec.antithesis || spec.running_project || Prepared::for_us().is_some() {
             return Ok(None);

@@ -129,7 +129,6 @@ pub(super) fn rejecting_statuses(client: &ClientConfig) -> Vec<u16> {
 
 impl ClientConfig {
     /// The names of `{saved:NAME}` that no request saves, so that steps have to.
-    #[doc(hidden)]
     pub fn values_needed_from_steps(&self) -> Vec<String> {
         let of_keys = self.settings().flat_map(|(key, value)| match key == KEY.name() {
             true => Settings::deserialize(value).map_or(Vec::new(), |it| it.unsaved_names()),
@@ -139,7 +138,6 @@ impl ClientConfig {
     }
 
     /// Gives a redacted table its login back, for the requests of steps.
-    #[doc(hidden)]
     pub fn restore_login(&mut self, whole: &Self) {
         if let Some(login) = whole.get(KEY.name()) {
             self.set(KEY.name(), login);

@@ -62,7 +62,6 @@ impl HttpProbe {
     }
 
     /// The same for the request of a step, whose placeholders are filled in already.
-    #[doc(hidden)]
     pub fn with_content(
         mut self,
         headers: &[(String, String)],

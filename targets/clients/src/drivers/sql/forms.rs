@@ -37,7 +37,6 @@ impl SqlForms {
         if chosen.is_empty() { "plain".to_owned() } else { chosen.join(",") }
     }
 
-    #[doc(hidden)]
     pub fn parse(text: &str) -> Result<Self, ConfigError> {
         let all = Vec::from(ALL.map(str::to_owned));
         let form = |name: &str| match ALL.contains(&name) {
@@ -55,7 +54,6 @@ impl SqlForms {
         }))
     }
 
-    #[doc(hidden)]
     pub fn is_plain(&self) -> bool {
         self.0.is_empty()
     }

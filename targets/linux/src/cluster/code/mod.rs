@@ -144,13 +144,11 @@ fn on_any(
 
 impl RealCluster {
     /// To be called before the first start, for nodes that wait for their tracer.
-    #[doc(hidden)]
     pub fn record_coverage(&mut self, files: CoverageFiles) {
         self.code.coverage = Some(files);
     }
 
     /// Whether some node runs a native program, in which this function can be stopped.
-    #[doc(hidden)]
     pub fn check_code(&mut self, function: Option<&str>) -> Result<(), CodeError> {
         on_any(&Vec::from_iter((0..).map(NodeId).take(self.nodes.len())), |node| match function {
             Some(name) => {

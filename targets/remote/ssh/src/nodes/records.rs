@@ -90,7 +90,6 @@ impl From<RecordError> for String {
 
 impl Host {
     /// Reads the host's records. A run that arrives from now on waits for this agent to end.
-    #[doc(hidden)]
     pub fn leftovers(&self) -> Result<Leftovers, String> {
         match self.line.ask(Order::ListLeftovers)? {
             Answer::Leftovers(leftovers) => Ok(leftovers),
@@ -99,12 +98,10 @@ impl Host {
     }
 
     /// Removes the files of nodes that earlier runs have started.
-    #[doc(hidden)]
     pub fn remove_files_of_runs(&self) -> Result<(), String> {
         self.line.ask(Order::RemoveFilesOfRuns).map(drop)
     }
 
-    #[doc(hidden)]
     pub fn record_power_restored(&self, peer: &str) -> Result<(), String> {
         self.line.ask(Order::RecordPeerPower { peer: peer.to_owned(), is_off: false }).map(drop)
     }

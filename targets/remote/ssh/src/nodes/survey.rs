@@ -34,7 +34,6 @@ impl Host {
     }
 
     /// The same after a power failure, which has stopped the service too.
-    #[doc(hidden)]
     pub fn recover_after_reboot(&self, running: &Running) -> Result<(), String> {
         let service = Service { has_rebooted: true, ..self.service(running) };
         self.line.ask(Order::Recover(Box::new(service))).map(drop)
