@@ -16,9 +16,9 @@
 use crate::terminal::output::{self, tell};
 use crate::terminal::shell;
 use checkers_core::verdict::Verdict;
+use parking_lot::{Mutex, MutexGuard};
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 
 /// The stores of this command's runs that may have left faults. It is global, so that no command
 /// can lose exit code 12 while it turns the results of many runs into its own.
@@ -136,7 +136,7 @@ pub fn may_faults_remain() -> bool {
 }
 
 fn unhealed_stores() -> MutexGuard<'static, Vec<PathBuf>> {
-    UNHEALED_STORES.lock().unwrap_or_else(PoisonError::into_inner)
+    UNHEALED_STORES.lock()
 }
 
 /// Prints the error, if there is one, and gives the exit code. An output that is not complete is an

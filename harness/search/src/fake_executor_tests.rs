@@ -22,9 +22,10 @@ use harness_run::executor::outcome::CaseOutcome;
 use harness_run::verdict::injected::TimedStep;
 use nemesis::scenario::Scenario;
 use nemesis::scenario::step::Target;
+use parking_lot::{Condvar, Mutex};
 use std::path::Path;
+use std::sync::LazyLock;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Condvar, LazyLock, Mutex};
 use std::time::Duration;
 
 static LOSS: LazyLock<Observation> = LazyLock::new(|| {
@@ -112,12 +113,11 @@ fn the_search_goes_on_while_two_outages_await_their_confirmation() {
     let wait_until = |condition: fn(&(u32, bool)) -> bool| {
         changed.notify_all();
         let patience = Duration::from_mins(2);
-        let waited =
-            changed.wait_timeout_while(state.lock().unwrap(), patience, |it| !condition(it));
-        assert!(!waited.unwrap().1.timed_out());
+        let waited = changed.wait_while_for(&mut state.lock(), |it| !condition(it), patience);
+        assert!(!waited.timed_out());
     };
     let execute = |case: &TestCase| {
-        let (mut observed, mut state) = (observation(case, false), state.lock().unwrap());
+        let (mut observed, mut state) = (observation(case, false), state.lock());
         let is_confirmation = case.checks().recover_within.is_some();
         *state = (state.0 + u32::from(!is_confirmation), state.1 || is_confirmation);
         let number = state.0;
@@ -208,11 +208,11 @@ fn a_hunt_begins_with_its_opening_and_is_unknown_until_that_has_been_tried() {
 fn the_opening_does_not_wait_for_the_slow_runs_of_the_calibration() {
     let (directory, scenarios) = (tempfile::tempdir().unwrap(), Mutex::new(Vec::new()));
     let execute = |case: &TestCase| {
-        scenarios.lock().unwrap().push(case.spec.scenario.clone().unwrap_or_default());
+        scenarios.lock().push(case.spec.scenario.clone().unwrap_or_default());
         observation(case, false)
     };
     let journal = hunt((new_journal(), directory.path()), 1, 10, &execute);
-    let scenarios = scenarios.into_inner().unwrap();
+    let scenarios = scenarios.into_inner();
     let first_with = |step: &str| scenarios.iter().position(|it| it.contains(step)).unwrap();
     for step in &journal.knowledge.profile.as_ref().unwrap().opening {
         assert!(first_with(step) < first_with("kill the leader"), "{scenarios:#?}");
@@ -271,8 +271,7 @@ fn an_accepted_power_failure_does_not_explain_a_loss_that_a_kill_causes_too() {
         let execute = |case: &TestCase| {
             let passing = observation(case, false);
             let classes = Vec::from_iter(passing.steps.iter().map(|it| Cause::of(it).class));
-            let previous =
-                std::mem::replace(&mut *previous_classes.lock().unwrap(), classes.clone());
+            let previous = std::mem::replace(&mut *previous_classes.lock(), classes.clone());
             // Only the previous case with kills for its power failures shows the second bug.
             let weakened = Vec::from_iter(previous.iter().map(|it| it.replace("power", "kill")));
             let effect = match classes.iter().any(|it| it == "power") {
@@ -459,7 +458,7 @@ fn verify_after_hunt(seed: u64, [before, after]: [u64; 2]) -> Option<Answer> {
     let execute = |case: &TestCase| {
         let fails = case.spec.scenario.as_ref().unwrap().contains("pause")
             && (is_first_chance.swap(false, Ordering::Relaxed)
-                || random.lock().unwrap().below(100) < percent.load(Ordering::Relaxed));
+                || random.lock().below(100) < percent.load(Ordering::Relaxed));
         let mut observed = observation(case, fails);
         observed.judgements.extend(passed.iter().filter(|_| !fails).cloned());
         observed

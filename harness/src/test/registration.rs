@@ -4,9 +4,10 @@ use super::{Test, check};
 use harness_config::exit::Failure;
 use harness_run::verdict::judge::CHECKERS;
 use nemesis::registry;
+use parking_lot::Mutex;
 use std::any::TypeId;
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use targets_bundled::catalogue as systems;
 use workloads::added;
 use workloads::catalogue::Workload;
@@ -19,7 +20,7 @@ const KEYWORDS: [&str; 4] = ["all", "auto", "default", "none"];
 
 /// Does nothing for what is registered already. A name never gets a second meaning.
 pub(super) fn register(test: &Test, is_default: bool) -> Result<(), Failure> {
-    let mut fault_types = FAULT_TYPES.lock().unwrap_or_else(PoisonError::into_inner);
+    let mut fault_types = FAULT_TYPES.lock();
     for &system in &test.systems {
         let known = systems::target(system.name);
         if !known.is_some_and(|known| std::ptr::eq(known, system)) {

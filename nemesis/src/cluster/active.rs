@@ -3,14 +3,13 @@
 use super::{Cluster, Observation};
 use crate::ledger::LedgerError;
 use serde_json::{Value, json};
-use std::panic::{RefUnwindSafe, UnwindSafe};
 use targets_core::environment::{MemberChange, Reason};
 use targets_core::links::NodeId;
 
 /// A fault from its request until it is healed. `cluster[id]` is its entry in the list.
 ///
 /// The supertraits are those of the released engine.
-pub(crate) trait ActiveFault: Send + Sync + UnwindSafe + RefUnwindSafe {
+pub(crate) trait ActiveFault: Send + Sync {
     /// Announces the fault with `seen`, writes its undo to the ledger, and begins it.
     fn apply(&mut self, cluster: &mut Cluster, id: u32, seen: Value) -> Result<(), Skip>;
 

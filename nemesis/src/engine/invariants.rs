@@ -2,8 +2,8 @@
 
 use super::Engine;
 use crate::cluster::Cluster;
+use parking_lot::Mutex;
 use std::sync::mpsc::{Receiver, TryRecvError};
-use std::sync::{Mutex, PoisonError};
 use targets_core::environment::Environment;
 use targets_core::inspection::{CommandResult, Evaluation, Query};
 use targets_core::links::NodeId;
@@ -37,11 +37,10 @@ pub(super) fn begin_assertion(
 impl Running {
     /// Records its result, if it has one.
     pub(super) fn finish_assertion(&mut self, cluster: &mut Cluster, step: &str) -> bool {
-        let results =
-            match self.results.get_mut().unwrap_or_else(PoisonError::into_inner).try_recv() {
-                Err(TryRecvError::Empty) => return false,
-                results => results.unwrap_or_default(),
-            };
+        let results = match self.results.get_mut().try_recv() {
+            Err(TryRecvError::Empty) => return false,
+            results => results.unwrap_or_default(),
+        };
         cluster.outbox.evaluations.push(Evaluation::new(
             Some(step.to_owned()),
             self.since_ns,

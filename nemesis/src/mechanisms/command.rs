@@ -8,9 +8,9 @@ use crate::cluster::{
     ActiveFault, Cluster, Effect, NodeState, Skip, Stage, Step, Turn, action_on, step_evidence,
 };
 use crate::ledger::{Undo, UndoCommand};
+use parking_lot::Mutex;
 use serde_json::Value;
 use std::sync::mpsc::{Receiver, TryRecvError};
-use std::sync::{Mutex, PoisonError};
 use targets_core::environment::FaultKind;
 use targets_core::links::NodeId;
 
@@ -145,7 +145,7 @@ impl ActiveFault for Command {
 }
 
 pub(crate) fn poll(result: &CommandResult) -> Option<Result<String, String>> {
-    match result.lock().unwrap_or_else(PoisonError::into_inner).try_recv() {
+    match result.lock().try_recv() {
         Ok(result) => Some(result),
         Err(TryRecvError::Empty) => None,
         Err(TryRecvError::Disconnected) => Some(Err("its thread has died".to_owned())),

@@ -4,8 +4,9 @@
 //! come back under another one, and clients must not take its successor there for the node.
 
 use crate::links::NodeId;
+use parking_lot::Mutex;
 use std::net::SocketAddr;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
 /// The addresses of all nodes, shared by whoever needs them and whoever learns them.
 #[derive(Clone, Debug)]
@@ -15,20 +16,20 @@ impl AddressBook {
     /// Where a node serves; nothing if there is no such node.
     pub fn find(&self, node: NodeId) -> Option<SocketAddr> {
         let entry = self.0.get(usize::from(node.0))?;
-        // Nothing that holds the lock can panic.
-        Some(*entry.lock().unwrap_or_else(PoisonError::into_inner))
+
+        Some(*entry.lock())
     }
 
     /// Where all of them serve.
     pub fn all(&self) -> Vec<SocketAddr> {
         let entries = self.0.iter();
-        entries.map(|entry| *entry.lock().unwrap_or_else(PoisonError::into_inner)).collect()
+        entries.map(|entry| *entry.lock()).collect()
     }
 
     /// A node has moved.
     pub fn set(&self, node: NodeId, address: SocketAddr) {
         if let Some(entry) = self.0.get(usize::from(node.0)) {
-            *entry.lock().unwrap_or_else(PoisonError::into_inner) = address;
+            *entry.lock() = address;
         }
     }
 

@@ -110,7 +110,8 @@ mod tests {
     use crate::interfaces::Interface;
     use crate::links::NodeId;
     use checkers_core::history::{Datum, Op, Outcome};
-    use std::sync::{Arc, Mutex};
+    use parking_lot::Mutex;
+    use std::sync::Arc;
 
     /// Answers with what it was asked, and keeps it.
     #[derive(Debug)]
@@ -118,7 +119,7 @@ mod tests {
 
     impl Client for Echo {
         async fn invoke(&mut self, _: NodeId, op: &Op) -> Outcome {
-            *self.0.lock().unwrap() = format!("{:?} {}", op.key, op.value.to_json());
+            *self.0.lock() = format!("{:?} {}", op.key, op.value.to_json());
             Outcome::Ok(op.value.clone())
         }
     }
@@ -155,7 +156,7 @@ mod tests {
             let op = Op { f, key, value: Datum::from_json_text(value) };
             let runtime = tokio::runtime::Builder::new_current_thread().build().unwrap();
             let outcome = runtime.block_on(client.invoke(NodeId(0), &op));
-            assert_eq!(*heard.lock().unwrap(), asked);
+            assert_eq!(*heard.lock(), asked);
             assert_eq!(outcome, Outcome::Ok(op.value));
         }
     }

@@ -1,6 +1,6 @@
 //! The storage of the registries that a program can add to, such as those of systems and faults.
 
-use std::sync::{PoisonError, RwLock};
+use parking_lot::RwLock;
 
 /// Readers get `'static` items, so each addition leaks a copy of the list. Programs add only a few.
 #[derive(Debug)]
@@ -12,11 +12,11 @@ impl<T: Clone> GrowingList<T> {
     }
 
     pub fn items(&self) -> &'static [T] {
-        *self.0.read().unwrap_or_else(PoisonError::into_inner)
+        *self.0.read()
     }
 
     pub fn push(&self, item: T) {
-        let mut items = self.0.write().unwrap_or_else(PoisonError::into_inner);
+        let mut items = self.0.write();
         *items = [*items, &[item]].concat().leak();
     }
 }

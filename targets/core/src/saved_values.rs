@@ -3,8 +3,8 @@
 //! Like the variables of `{env:NAME}`, they belong to the process, and are secrets.
 
 use crate::secrets;
+use parking_lot::{Mutex, RwLock};
 use std::collections::BTreeMap;
-use std::sync::{Mutex, PoisonError, RwLock};
 
 /// The longest value. Each one becomes a pattern that all output is searched for.
 pub const BYTES_MAX: usize = 4096;
@@ -19,13 +19,13 @@ static NEW_VALUES: Mutex<Vec<String>> = Mutex::new(Vec::new());
 
 pub fn save(name: &str, value: &str) {
     register(value);
-    NEW_VALUES.lock().unwrap_or_else(PoisonError::into_inner).push(value.to_owned());
+    NEW_VALUES.lock().push(value.to_owned());
     insert(name, None, value);
 }
 
 /// The values since the last call, for a process whose run another one stores.
 pub fn take_new() -> Vec<String> {
-    std::mem::take(&mut NEW_VALUES.lock().unwrap_or_else(PoisonError::into_inner))
+    std::mem::take(&mut NEW_VALUES.lock())
 }
 
 /// Masks a saved value from now on.
@@ -44,7 +44,7 @@ pub fn save_on_node(node: usize, name: &str, value: &str) {
 }
 
 fn insert(name: &str, node: Option<usize>, value: &str) {
-    let mut values = VALUES.write().unwrap_or_else(PoisonError::into_inner);
+    let mut values = VALUES.write();
     values.insert((name.to_owned(), node), value.to_owned());
 }
 
@@ -58,12 +58,12 @@ pub fn get(name: &str) -> Option<String> {
 }
 
 fn find(name: &str, node: Option<usize>) -> Option<String> {
-    VALUES.read().unwrap_or_else(PoisonError::into_inner).get(&(name.to_owned(), node)).cloned()
+    VALUES.read().get(&(name.to_owned(), node)).cloned()
 }
 
 /// Forgets the values of an earlier cluster. They stay masked.
 pub fn clear() {
-    VALUES.write().unwrap_or_else(PoisonError::into_inner).clear();
+    VALUES.write().clear();
 }
 
 /// The names in the `{saved:NAME}` placeholders of a text.

@@ -1,9 +1,9 @@
 //! Tribunal's own lack of file descriptors, disk space or memory. A node or a client may see it as
 //! an error, and the run must not blame the system for that.
 
+use parking_lot::Mutex;
 use std::fmt;
 use std::io;
-use std::sync::{Mutex, PoisonError};
 
 /// A process controls one run at a time.
 static FIRST: Mutex<Option<Shortage>> = Mutex::new(None);
@@ -39,13 +39,13 @@ impl fmt::Display for Shortage {
 /// `activity` completes "while".
 pub fn note(error: &io::Error, activity: &'static str) {
     if let Some(shortage) = Shortage::of(error, activity) {
-        FIRST.lock().unwrap_or_else(PoisonError::into_inner).get_or_insert(shortage);
+        FIRST.lock().get_or_insert(shortage);
     }
 }
 
 /// The first shortage since the last call.
 pub fn take() -> Option<Shortage> {
-    FIRST.lock().unwrap_or_else(PoisonError::into_inner).take()
+    FIRST.lock().take()
 }
 
 #[cfg(test)]

@@ -1,7 +1,8 @@
 //! What clients and nodes say to each other, for people who look for a mistake in a description.
 
+use parking_lot::Mutex;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
 
 /// Somebody who reads along.
 #[derive(Clone, Debug, Default)]
@@ -14,7 +15,7 @@ impl Tap {
     /// Notes a request and its answer.
     pub fn note(&self, sent: String, heard: String) {
         let [sent, heard] = [sent, heard].map(|text| crate::secrets::mask(&text).into_owned());
-        self.exchanges.lock().unwrap_or_else(PoisonError::into_inner).push((sent, heard));
+        self.exchanges.lock().push((sent, heard));
     }
 
     /// Notes that a client program could not be started, which an outcome says only as text.
@@ -29,6 +30,6 @@ impl Tap {
 
     /// What was said since the last call.
     pub fn take(&self) -> Vec<(String, String)> {
-        std::mem::take(&mut *self.exchanges.lock().unwrap_or_else(PoisonError::into_inner))
+        std::mem::take(&mut *self.exchanges.lock())
     }
 }

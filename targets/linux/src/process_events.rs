@@ -5,11 +5,11 @@
 
 use nix::sched::{CloneFlags, setns};
 use nix::sys::socket::{NetlinkAddr, bind, setsockopt, sockopt};
+use parking_lot::Mutex;
 use socket2::{Domain, Socket, Type};
 use std::io::{self, Read};
 use std::os::fd::AsRawFd;
 use std::os::unix::fs::MetadataExt;
-use std::sync::{Mutex, PoisonError};
 
 /// The inode of the initial pid namespace, `PROC_PID_INIT_INO`.
 const INITIAL_NAMESPACE: u64 = 0xEFFF_FFFC;
@@ -55,12 +55,12 @@ pub fn receives_process_events() -> bool {
 impl ProcessEvents {
     /// Subscribes for a later [`Self::open`], before this process leaves its namespaces.
     pub(crate) fn reserve() {
-        *RESERVED.lock().unwrap_or_else(PoisonError::into_inner) = Self::subscribe().ok();
+        *RESERVED.lock() = Self::subscribe().ok();
     }
 
     /// Nothing if this process may not subscribe.
     pub(crate) fn open() -> Option<Self> {
-        let reserved = RESERVED.lock().unwrap_or_else(PoisonError::into_inner).take();
+        let reserved = RESERVED.lock().take();
         let events =
             reserved.or_else(|| Self::subscribe().ok()).or_else(Self::subscribe_from_container)?;
         // The second call needs no privilege, and the kernel limits it.

@@ -50,18 +50,14 @@ impl Assertions {
             let mut findings = records::Findings::new(&source);
             String::from_utf8_lossy(bytes).lines().for_each(|line| _ = findings.read_line(line));
             all.extend(findings.take());
-            satisfied.extend(findings.satisfied.lock().iter().flat_map(|it| it.iter().copied()));
+            satisfied.extend(findings.satisfied.lock().iter().copied());
         }
         (all, satisfied)
     }
 
     /// Hashes of the `Sometimes` and `Reachable` assertions that any node has satisfied so far.
     pub fn satisfied(&self) -> BTreeSet<u32> {
-        self.collectors
-            .iter()
-            .filter_map(|it| Some(it.satisfied.lock().ok()?.clone()))
-            .flatten()
-            .collect()
+        self.collectors.iter().flat_map(|it| it.satisfied.lock().clone()).collect()
     }
 
     /// What the nodes reported, and what the clients with this log did.

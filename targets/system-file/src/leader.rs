@@ -13,10 +13,10 @@ use super::file::SystemFile;
 use super::operator::Operator;
 use super::steps::{Step, Timeout};
 use checkers_core::history::{Datum, Op, Outcome};
-use std::panic::RefUnwindSafe;
+use parking_lot::{Mutex, MutexGuard};
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError, Weak};
+use std::sync::{Arc, OnceLock, Weak};
 use std::time::{Duration, Instant};
 use targets_clients::drivers::{Connection, LEADER};
 use targets_core::client::{AnyClient, Client};
@@ -47,7 +47,7 @@ pub struct LeaderWatch {
 
 struct Shared {
     claims: Mutex<Claims>,
-    announce: Box<dyn Fn(NodeId, Note) + Send + Sync + RefUnwindSafe>,
+    announce: Box<dyn Fn(NodeId, Note) + Send + Sync>,
     /// What the pauses between probes are multiplied by.
     pause_factor: AtomicU32,
     /// Not set in a simulation, where a skipped probe would change the run of a seed.
@@ -94,7 +94,7 @@ impl LeaderWatch {
     /// One that reads no log by itself.
     pub(super) fn announcing(
         nodes: usize,
-        announce: impl Fn(NodeId, Note) + Send + Sync + RefUnwindSafe + 'static,
+        announce: impl Fn(NodeId, Note) + Send + Sync + 'static,
     ) -> Self {
         let (claims, announce) = (Mutex::new(Claims::new(nodes)), Box::new(announce));
         Self {
@@ -277,7 +277,7 @@ fn repeat(
 
 impl Shared {
     fn claims(&self) -> MutexGuard<'_, Claims> {
-        self.claims.lock().unwrap_or_else(PoisonError::into_inner)
+        self.claims.lock()
     }
 
     /// Whether the links are clear, and the leader has confirmed itself since the last call.

@@ -5,9 +5,9 @@ use super::membership::{MemberStep, Membership};
 use super::operator::{Operator, StepError};
 use super::steps::shown;
 use super::steps::{Step, Timeout};
+use parking_lot::MutexGuard;
 use regex::{Regex, RegexBuilder};
 use std::collections::BTreeSet;
-use std::sync::{MutexGuard, PoisonError};
 use targets_core::inspection::CommandResult;
 use targets_core::links::NodeId;
 
@@ -32,7 +32,7 @@ impl Membership {
 
 impl Operator {
     pub(super) fn member_state(&self) -> MutexGuard<'_, MemberState> {
-        self.members.lock().unwrap_or_else(PoisonError::into_inner)
+        self.members.lock()
     }
 
     /// The nodes that steps leave out. In a cluster of a fixed size, a removed node is only down.

@@ -8,6 +8,7 @@ use super::start::await_ready;
 use super::{ExternalSystem, SystemConfig};
 use checkers_core::history::{Datum, Op};
 use futures_util::stream::{FuturesUnordered, StreamExt};
+use parking_lot::{Mutex, MutexGuard};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::error::Error;
@@ -15,9 +16,9 @@ use std::io::{self, Write};
 use std::net::SocketAddr;
 use std::os::fd::AsFd;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicI32, AtomicU64, Ordering::Relaxed};
 use std::sync::mpsc::{Sender, channel};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use targets_core::address_book::AddressBook;
 use targets_core::client::Client;
@@ -89,7 +90,7 @@ struct Commands {
 
 impl Commands {
     fn waiting(&self) -> MutexGuard<'_, BTreeMap<u64, Sender<(String, String)>>> {
-        self.waiting.lock().unwrap_or_else(PoisonError::into_inner)
+        self.waiting.lock()
     }
 }
 

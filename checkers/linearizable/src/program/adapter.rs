@@ -8,10 +8,11 @@ use crate::model::{Call, Misfit, Model, Part, Timed};
 use checkers_core::budget::Budget;
 use checkers_core::history::{Datum, EventType, History, pairing};
 use checkers_core::words::quoted;
+use parking_lot::MutexGuard;
 use rayon::prelude::*;
 use rustc_hash::FxHashMap;
 use serde_json::Value;
-use std::sync::{Arc, MutexGuard, OnceLock, PoisonError};
+use std::sync::{Arc, OnceLock};
 
 const OPERATIONS_PER_REQUEST: usize = 256;
 /// So many are written as JSON at once, on all cores.
@@ -102,7 +103,7 @@ pub(super) struct Adapter<'a> {
 
 impl Adapter<'_> {
     pub(super) fn cache(&self) -> MutexGuard<'_, Cache> {
-        self.program.cache.lock().unwrap_or_else(PoisonError::into_inner)
+        self.program.cache.lock()
     }
 
     pub(super) fn text(&self, id: TextId) -> Arc<str> {

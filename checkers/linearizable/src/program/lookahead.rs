@@ -5,8 +5,8 @@
 
 use super::adapter::{Adapter, Op, TextId};
 use crate::model::{Call, Misfit, Model, Part};
+use parking_lot::Mutex;
 use rustc_hash::FxHashSet;
-use std::sync::{Mutex, PoisonError};
 
 /// The number of operations in a request is twice that of the last answer, within these limits.
 const STEPS_MIN: usize = 8;
@@ -38,7 +38,7 @@ impl<'a> Lookahead<'a> {
 
     /// Any other operation than the next untried one means that the search is at a conflict.
     fn look_ahead(&self, state: TextId, op: Op) {
-        let progress = &mut *self.progress.lock().unwrap_or_else(PoisonError::into_inner);
+        let progress = &mut *self.progress.lock();
         let rest = &self.by_return[progress.next..];
         if rest.first() == Some(&op) && !self.adapter.is_cached(state, op) {
             let answered = self.adapter.prefetch(state, &rest[..rest.len().min(progress.steps)]);

@@ -24,9 +24,10 @@ use checkers_core::vacuity::UNTESTED;
 use checkers_core::verdict::{Evidence, Judgement, OrderEvidence, Verdict};
 use checkers_core::words::quoted;
 use lookahead::Lookahead;
+use parking_lot::Mutex;
 use protocol::{CHARS_MAX, ModelError};
 use rustc_hash::FxHashSet;
-use std::sync::{Mutex, OnceLock, PoisonError};
+use std::sync::OnceLock;
 
 /// The name of the check.
 pub const CHECKER: &str = "model-program";
@@ -82,7 +83,7 @@ impl ProgramModel {
     pub fn check(&mut self, claim: &str, history: &History, budget: &Budget<'_>) -> Judgement {
         // The cache and the search get half of the memory each.
         let budget = &Budget { bytes_max: budget.bytes_max / 2, ..*budget };
-        let cache = self.cache.get_mut().unwrap_or_else(PoisonError::into_inner);
+        let cache = self.cache.get_mut();
         if cache.bytes() > budget.bytes_max / 4 {
             *cache = Cache::new();
         }

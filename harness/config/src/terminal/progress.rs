@@ -3,7 +3,7 @@
 use crate::terminal::activity::{Activity, lock};
 use crate::terminal::output::tell;
 use crate::terminal::{self, preferences};
-use std::sync::Mutex;
+use parking_lot::Mutex;
 use std::time::Duration;
 
 /// The text changes at most this often.

@@ -12,10 +12,11 @@ use checkers_core::history::notes::{FaultNote, FaultStep, Note};
 use checkers_core::service::AuditStep;
 use nemesis::engine::{self, ClusterStatus, Engine, Happened, ServiceReport, WorkerActivity};
 use nemesis::scenario::Scenario;
+use parking_lot::Mutex;
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, PoisonError, mpsc};
+use std::sync::{Arc, mpsc};
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 use targets_core::connections::Call;
@@ -140,8 +141,7 @@ impl NemesisThread {
     }
 
     pub(super) fn report_service(&self, report: ServiceReport) {
-        let previous =
-            self.signals.service.lock().unwrap_or_else(PoisonError::into_inner).replace(report);
+        let previous = self.signals.service.lock().replace(report);
         if previous.is_none_or(|it| it.served_ms != report.served_ms) {
             self.thread.thread().unpark();
         }
@@ -287,7 +287,7 @@ fn follow<E: Environment>(
         let Some(start) = main_start else {
             continue;
         };
-        if let Some(report) = *signals.service.lock().unwrap_or_else(PoisonError::into_inner) {
+        if let Some(report) = *signals.service.lock() {
             engine.report_service(report);
         }
         let polled = Instant::now();

@@ -6,9 +6,10 @@ use checkers_core::history::notes::{FaultNote, FaultStep, Note};
 use checkers_core::still_answering::{self, Doubts, Identity, Probe};
 use harness_case::TestCase;
 use harness_case::backends::guard::Guard;
+use parking_lot::Mutex;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Instant;
 use targets_core::links::NodeId;
 use targets_linux::cluster::{Deployment, RealCluster};
@@ -68,12 +69,12 @@ impl VictimProbes {
 
     fn ask_agent(&self, node: NodeId) {
         if self.identity(node) != Identity::Confirmed && self.probe.owns_port(node) {
-            self.confirmed.lock().unwrap_or_else(PoisonError::into_inner).insert(node);
+            self.confirmed.lock().insert(node);
         }
     }
 
     fn identity(&self, node: NodeId) -> Identity {
-        if self.confirmed.lock().unwrap_or_else(PoisonError::into_inner).contains(&node) {
+        if self.confirmed.lock().contains(&node) {
             Identity::Confirmed
         } else if self.is_existing_service && self.probe.port(node).is_some() {
             Identity::Doubtful
@@ -96,7 +97,7 @@ impl VictimProbes {
                     Probe::Silent | Probe::Inconclusive if stops_all => Probe::Unnecessary,
                     result => result,
                 };
-                let mut results = this.results.lock().unwrap_or_else(PoisonError::into_inner);
+                let mut results = this.results.lock();
                 results.insert((id, node), result);
                 drop(results);
                 this.ask_agent(node);
@@ -105,7 +106,7 @@ impl VictimProbes {
     }
 
     pub(super) fn doubts(&self, history: &History) -> Doubts {
-        let results = self.results.lock().unwrap_or_else(PoisonError::into_inner);
+        let results = self.results.lock();
         let probe = |id, name: &str| match self.nodes.get(name) {
             Some(node) => results.get(&(id, *node)).copied().unwrap_or(Probe::Inconclusive),
             None => Probe::Unnecessary,

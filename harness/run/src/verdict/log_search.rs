@@ -6,12 +6,13 @@ use checkers_core::crashes::FailureKind;
 use checkers_core::history::model::Exit;
 use harness_config::checks::Checks;
 use jiff::Timestamp;
+use parking_lot::Mutex;
 use regex::bytes::Regex;
 use std::collections::{BTreeMap, VecDeque};
 use std::fs::File;
 use std::io::{self, BufRead, BufReader, Read};
 use std::path::PathBuf;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 use targets_core::child_exits::ChildExit;
 use targets_core::links::NodeId;
@@ -74,10 +75,7 @@ impl LogSearch {
             let (shared, log) =
                 (Arc::clone(&output), directory.join(node.to_string()).join("stderr.log"));
             let watch = LogWatch::new(&log, move |line| {
-                shared
-                    .lock()
-                    .unwrap_or_else(PoisonError::into_inner)
-                    .line(line, Some(Timestamp::now()));
+                shared.lock().line(line, Some(Timestamp::now()));
             });
             (node, output, watch)
         };
@@ -88,7 +86,7 @@ impl LogSearch {
     /// Searches the output of simulated nodes, in place of their masked logs.
     pub(crate) fn read_outputs(&self, logs: &[String]) {
         for ((_, output, _), log) in self.nodes.iter().zip(logs) {
-            let mut output = output.lock().unwrap_or_else(PoisonError::into_inner);
+            let mut output = output.lock();
             output.read(log.as_bytes()).expect("reading from memory cannot fail");
         }
     }
@@ -97,8 +95,7 @@ impl LogSearch {
     pub(crate) fn finish(self) -> io::Result<Vec<(NodeId, NodeOutput)>> {
         let mut outputs = Vec::new();
         for (node, output, watch) in &self.nodes {
-            let mut output =
-                std::mem::take(&mut *output.lock().unwrap_or_else(PoisonError::into_inner));
+            let mut output = std::mem::take(&mut *output.lock());
             if let Some(copy) = watch.take_copy() {
                 output.read(copy.as_bytes())?;
             }

@@ -6,7 +6,7 @@ use super::workers::Workers;
 use harness_run::executor::Cost;
 use nix::sched::sched_getaffinity;
 use nix::unistd::Pid;
-use std::sync::{Condvar, Mutex, MutexGuard, PoisonError};
+use parking_lot::{Condvar, Mutex, MutexGuard};
 use std::time::{Duration, Instant};
 
 /// Clusters mostly wait, so a core carries several.
@@ -95,7 +95,7 @@ impl Capacity {
     }
 
     fn state(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+        self.state.lock()
     }
 
     pub(crate) fn admit_only_one(&self) {
@@ -145,7 +145,7 @@ impl Capacity {
             if state.admit(purpose) {
                 break Some(Slot(self));
             }
-            drop(self.slot_freed.wait_timeout(state, POLL));
+            self.slot_freed.wait_for(&mut state, POLL);
         };
         self.state().waiting[purpose as usize] -= 1;
         slot

@@ -1,12 +1,12 @@
 //! Runs numbered jobs in parallel, as far as the capacity allows.
 
 use super::capacity::{Capacity, Purpose};
+use parking_lot::Mutex;
 use std::collections::BTreeMap;
 use std::ops::Range;
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::sync::atomic::Ordering::Relaxed;
 use std::sync::atomic::{AtomicBool, AtomicU64};
-use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
 /// How far ordered jobs may run ahead of the slowest, which bounds the results that wait.
@@ -59,7 +59,7 @@ impl<T: Send> Pool<'_, T> {
                 if (self.is_last)(&result) {
                     limit.fetch_min(job + 1, Relaxed);
                 }
-                let (waiting, record) = &mut *state.lock().unwrap_or_else(PoisonError::into_inner);
+                let (waiting, record) = &mut *state.lock();
                 if !self.is_ordered {
                     record(job, result);
                     continue;
@@ -78,7 +78,7 @@ impl<T: Send> Pool<'_, T> {
                 resume_unwind(panic);
             }
         });
-        let (mut waiting, _) = state.into_inner().unwrap_or_else(PoisonError::into_inner);
+        let (mut waiting, _) = state.into_inner();
         waiting.retain(|job, _| *job < limit.load(Relaxed));
         waiting
     }

@@ -13,12 +13,13 @@ use harness_run::trial::events;
 use harness_store::RunDir;
 use harness_store::crash_states::STALLED;
 use harness_store::history_file::{self, ReadAs};
+use parking_lot::{Mutex, MutexGuard};
 use serde::{Deserialize, Serialize};
 use std::cell::OnceCell;
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
+use std::sync::OnceLock;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::{Duration, Instant};
 use targets_code::coverage;
 
@@ -164,7 +165,7 @@ impl<'a> Runner<'a> {
 
     /// Those of the runs of processes that no journal has taken yet.
     pub(crate) fn costs(&self) -> MutexGuard<'_, BTreeMap<Phase, Cost>> {
-        self.costs.lock().unwrap_or_else(PoisonError::into_inner)
+        self.costs.lock()
     }
 
     /// The runs that may go on at once share half of the free disk space.

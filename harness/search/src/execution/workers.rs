@@ -1,7 +1,7 @@
 //! Threads that are reused from one batch of jobs to the next.
 
+use parking_lot::Mutex;
 use rayon::{ThreadPool, ThreadPoolBuilder};
-use std::sync::{Mutex, PoisonError};
 
 /// The idle threads. Each is a rayon pool of its own, because the checkers share work within their
 /// pool: with one for all, workers waited for pieces of each other's cases a quarter of the time.
@@ -14,7 +14,7 @@ impl Workers {
         if count == 0 {
             return;
         }
-        let idle = || self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let idle = || self.0.lock();
         let start = || ThreadPoolBuilder::new().num_threads(1).build().expect("a thread can start");
         let thread = idle().pop().unwrap_or_else(start);
         thread.in_place_scope(|scope| {
@@ -28,8 +28,9 @@ impl Workers {
 #[cfg(test)]
 mod tests {
     use super::Workers;
+    use parking_lot::Mutex;
     use std::collections::HashSet;
-    use std::sync::{Barrier, Mutex};
+    use std::sync::Barrier;
 
     #[test]
     fn batches_run_in_parallel_on_the_same_threads() {
@@ -37,10 +38,10 @@ mod tests {
         for count in [2, 3, 1, 3] {
             let all = Barrier::new(count);
             workers.run(count, &|| {
-                threads.lock().unwrap().insert(std::thread::current().id());
+                threads.lock().insert(std::thread::current().id());
                 all.wait();
             });
         }
-        assert_eq!(threads.into_inner().unwrap().len(), 3);
+        assert_eq!(threads.into_inner().len(), 3);
     }
 }

@@ -12,7 +12,6 @@ use crate::space::coverage::Coverage;
 use checkers_core::reason::Reason;
 use harness_run::verdict::injected::TimedStep;
 use nemesis::registry::Verb;
-use std::sync::PoisonError;
 use std::time::{Duration, Instant};
 use workloads::call_list::Entry;
 
@@ -70,7 +69,7 @@ impl Search<'_> {
         })?;
         let faults =
             Vec::from_iter(recipe.steps.iter().map(|it| (case.symptom.clone(), Cause::of(it))));
-        let comparisons = || self.comparisons.lock().unwrap_or_else(PoisonError::into_inner);
+        let comparisons = || self.comparisons.lock();
         (is_of_calls || comparisons().is_due(&faults)).then_some(())?;
         let overtime = if decides_verdict { OVERTIME } else { Duration::ZERO };
         let is_late = || self.runner.deadline.is_some_and(|it| Instant::now() >= it + overtime);

@@ -33,11 +33,12 @@ use harness_run::executor::outcome::CaseOutcome;
 use harness_run::trial::events;
 use harness_run::trial::simulated::keep;
 use harness_store::RunDir;
+use parking_lot::{Mutex, MutexGuard};
 use policy::Policy;
 use std::path::Path;
+use std::sync::OnceLock;
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 use std::sync::mpsc::{self, RecvTimeoutError, Sender};
-use std::sync::{Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::{Duration, Instant};
 use targets_core::seed::Seed;
 use targets_core::sim::ProgramOutput;
@@ -161,7 +162,7 @@ struct Search<'a> {
 impl Search<'_> {
     /// The journal, up to date.
     fn journal(&self) -> MutexGuard<'_, Journal> {
-        let mut journal = self.journal.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut journal = self.journal.lock();
         journal.wall_ms = self.before.0 + self.began.elapsed().as_millis() as u64;
         journal.repetitions = self.before.1 + self.runner.repetitions();
         add_counts(&mut journal.costs, std::mem::take(&mut *self.runner.costs()));

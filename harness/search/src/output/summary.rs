@@ -24,7 +24,6 @@ use reports::Warnings;
 use reports::hunt::{EventRow, HuntPage, ReasonRow};
 use serde_json::{Value, json};
 use std::path::Path;
-use std::sync::PoisonError;
 
 pub const PAGE: &str = "index.html";
 
@@ -661,7 +660,7 @@ impl Journal {
         }
         // A finding may have been joined with another since its file was written.
         let files = Vec::from_iter(findings.iter().map(|it| it.file_in(directory)));
-        let mut written = self.written_files.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut written = self.written_files.lock();
         for earlier in std::mem::replace(&mut *written, files.clone()) {
             if !files.contains(&earlier) {
                 let _ = std::fs::remove_file(earlier);

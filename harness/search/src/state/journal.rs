@@ -24,10 +24,11 @@ use harness_config::terminal::screen::harmless_sentence;
 use harness_config::terminal::shell;
 use harness_run::executor::Cost;
 use harness_store::{origin, write_whole};
+use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::UNIX_EPOCH;
 
 pub const FILE: &str = "findings.json";

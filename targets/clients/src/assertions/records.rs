@@ -1,9 +1,10 @@
 //! Which assertions failed, from the lines that the SDKs write.
 
 use checkers_core::assertions::Finding;
+use parking_lot::Mutex;
 use serde::Deserialize;
 use std::collections::BTreeSet;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use targets_core::secrets::mask_quoted;
 
 /// The longest record that is read. The details of an assertion can be large.
@@ -112,7 +113,7 @@ impl Findings {
                 }
                 Some(assertion) if assertion.is_satisfied() => {
                     let name = assertion.id.or(assertion.message).unwrap_or_default();
-                    let mut all = self.satisfied.lock().unwrap_or_else(PoisonError::into_inner);
+                    let mut all = self.satisfied.lock();
                     if all.len() < SATISFIED_MAX {
                         all.insert(crc32fast::hash(name.as_bytes()));
                     }

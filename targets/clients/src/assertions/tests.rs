@@ -41,7 +41,7 @@ fn only_satisfied_sometimes_and_reachable_assertions_are_feedback() {
     ] {
         let mut findings = Findings::new("n1");
         findings.read_line(&line);
-        assert_eq!(findings.satisfied.lock().unwrap().len(), satisfied, "{line}");
+        assert_eq!(findings.satisfied.lock().len(), satisfied, "{line}");
     }
 }
 

@@ -12,11 +12,12 @@ use crate::workload::Workload;
 use checkers_core::assertions::Finding;
 use checkers_core::history::{Op, Outcome};
 use futures_util::StreamExt;
+use parking_lot::{Mutex, MutexGuard};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::path::PathBuf;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use targets_core::address_book::AddressBook;
 use targets_core::client::Client;
 use targets_core::interfaces::Interface;
@@ -61,7 +62,7 @@ impl Plan {
     }
 
     fn commits(&self) -> Option<MutexGuard<'_, Commits>> {
-        Some(self.commits.as_ref()?.lock().unwrap_or_else(PoisonError::into_inner))
+        Some(self.commits.as_ref()?.lock())
     }
 
     /// Fails the run because of a response of this node.

@@ -9,10 +9,10 @@ use super::polls::Polls;
 use crate::answer::{result, silence, success, unreadable};
 use crate::workload::Workload;
 use checkers_core::history::{Datum, Op, Outcome};
+use parking_lot::{Mutex, MutexGuard};
 use serde_json::{Map, Value, json};
 use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use targets_core::interfaces::Interface;
 use targets_core::secrets::mask;
 
@@ -197,7 +197,7 @@ impl Words {
 }
 
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+    mutex.lock()
 }
 
 /// The offsets and messages that a poll returned for one key.

@@ -3,10 +3,11 @@
 use super::{Context, Event, FileOperation, mask_path};
 use crate::links::NodeId;
 use crate::vec_map::VecMap;
+use parking_lot::{Mutex, MutexGuard};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 use std::sync::mpsc::{Receiver, Sender, TryRecvError, channel};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
 /// So many kinds of events are counted. Log lines get only half of them, since they vary most.
@@ -244,16 +245,12 @@ pub struct HeldOperation(Mutex<Receiver<Release>>);
 impl HeldOperation {
     /// Blocks until the operation is released.
     pub fn wait(self) -> Release {
-        self.0
-            .into_inner()
-            .unwrap_or_else(PoisonError::into_inner)
-            .recv()
-            .unwrap_or(Release::Proceed)
+        self.0.into_inner().recv().unwrap_or(Release::Proceed)
     }
 
     /// Whether it has to fail; nothing while it is held.
     pub fn poll(&self) -> Option<bool> {
-        match self.0.lock().unwrap_or_else(PoisonError::into_inner).try_recv() {
+        match self.0.lock().try_recv() {
             Err(TryRecvError::Empty) => None,
             released => Some(released.is_ok()),
         }
@@ -262,7 +259,7 @@ impl HeldOperation {
 
 impl EventHub {
     fn state(&self) -> MutexGuard<'_, State> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 
     pub(crate) fn now(&self) -> Instant {

@@ -1,10 +1,10 @@
 //! Finds credentials that nobody declared: by their syntax, or because a login returned them.
 
 use super::MASK;
+use parking_lot::{Mutex, RwLock};
 use std::borrow::Cow;
 use std::collections::BTreeSet;
 use std::ops::{Bound, Range};
-use std::sync::{Mutex, PoisonError, RwLock};
 
 /// Shorter words follow "Bearer" in prose, as in "bearer token".
 const BEARER_BYTES_MIN: usize = 7;
@@ -22,18 +22,18 @@ static NEW_TOKENS: Mutex<Vec<String>> = Mutex::new(Vec::new());
 /// Masks a token that a server has issued to this process, from now on.
 pub fn register_token(token: &str) {
     let parts = words(token).map(|word| &token[word]).filter(|it| it.len() >= ISSUED_BYTES_MIN);
-    let mut issued = ISSUED.write().unwrap_or_else(PoisonError::into_inner);
+    let mut issued = ISSUED.write();
     let new = parts.filter(|part| issued.insert((*part).to_owned())).map(str::to_owned);
-    NEW_TOKENS.lock().unwrap_or_else(PoisonError::into_inner).extend(new);
+    NEW_TOKENS.lock().extend(new);
 }
 
 /// The tokens since the last call, for a process whose run another one stores.
 pub fn take_new_tokens() -> Vec<String> {
-    std::mem::take(&mut NEW_TOKENS.lock().unwrap_or_else(PoisonError::into_inner))
+    std::mem::take(&mut NEW_TOKENS.lock())
 }
 
 pub(super) fn has_tokens() -> bool {
-    !ISSUED.read().unwrap_or_else(PoisonError::into_inner).is_empty()
+    !ISSUED.read().is_empty()
 }
 
 /// Whether the name of a header or field says that its value is a credential.
@@ -61,7 +61,7 @@ pub(super) fn contains_credential(data: &[u8]) -> bool {
 
 /// The positions of the credentials that are not masked yet, in order.
 pub(super) fn credentials_in(text: &str) -> Vec<Range<usize>> {
-    let issued = ISSUED.read().unwrap_or_else(PoisonError::into_inner);
+    let issued = ISSUED.read();
     let mut found: Vec<Range<usize>> = Vec::new();
     for word in words(text) {
         if found.last().is_some_and(|last| word.start < last.end) {

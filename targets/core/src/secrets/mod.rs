@@ -31,13 +31,14 @@ pub use literals::{secrets_in_address, secrets_in_field};
 pub use placeholders::{fill_placeholders, with_placeholders};
 pub use values::{Parts, QuotationMask, labelled, mask_value};
 
+use parking_lot::RwLock;
 use pattern::{Match, Pattern};
 use serde::Deserialize;
 use serde_json::Map;
 use std::borrow::Cow;
 use std::collections::BTreeSet;
 use std::io::{self, Write};
-use std::sync::{Arc, PoisonError, RwLock};
+use std::sync::Arc;
 
 /// What replaces a secret.
 pub const MASK: &str = "***";
@@ -59,11 +60,11 @@ struct Registry(RwLock<Option<Arc<Secrets>>>);
 
 impl Registry {
     fn get(&self) -> Option<Arc<Secrets>> {
-        self.0.read().unwrap_or_else(PoisonError::into_inner).clone()
+        self.0.read().clone()
     }
 
     fn add(&self, values: impl IntoIterator<Item = String>) {
-        let mut known = self.0.write().unwrap_or_else(PoisonError::into_inner);
+        let mut known = self.0.write();
         let mut all = known.as_ref().map_or_default(|secrets| secrets.values.clone());
         all.extend(values);
         *known = Secrets::new(all).map(Arc::new);

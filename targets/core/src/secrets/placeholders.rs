@@ -1,20 +1,20 @@
 //! Keeps secrets out of text that is stored and run again, where a mask could not be reversed.
 
 use super::{SECRET_BYTES_MIN, mask_declared};
+use parking_lot::RwLock;
 use std::collections::BTreeMap;
-use std::sync::{PoisonError, RwLock};
 
 /// The value of each placeholder of the system file. A stored text can read no other variable.
 static VALUES: RwLock<BTreeMap<String, String>> = RwLock::new(BTreeMap::new());
 
 pub(super) fn register<'a>(names: impl Iterator<Item = &'a str>) {
     let values = names.filter_map(|it| Some((format!("{{env:{it}}}"), std::env::var(it).ok()?)));
-    VALUES.write().unwrap_or_else(PoisonError::into_inner).extend(values);
+    VALUES.write().extend(values);
 }
 
 /// Replaces each secret by its `{env:NAME}`. An encoded or partial one is masked.
 pub fn with_placeholders(text: &str) -> String {
-    let values = VALUES.read().unwrap_or_else(PoisonError::into_inner);
+    let values = VALUES.read();
     let secrets = values.iter().filter(|(_, value)| value.len() >= SECRET_BYTES_MIN);
     let replacements = secrets.flat_map(|(name, value)| [(value, name), (name, name)]);
     replace_all(text, &replacements, |between| mask_declared(between).into_owned())
@@ -22,7 +22,7 @@ pub fn with_placeholders(text: &str) -> String {
 
 /// The reverse of [`with_placeholders`], with the values of this process.
 pub fn fill_placeholders(text: &str) -> String {
-    let values = VALUES.read().unwrap_or_else(PoisonError::into_inner);
+    let values = VALUES.read();
     replace_all(text, &values.iter(), str::to_owned)
 }
 
@@ -51,7 +51,7 @@ mod tests {
         #[test]
         fn a_stored_text_has_no_secret_and_reads_back(text in "(WORD|WORDS|é| |\\{env:HOME\\}){0,8}") {
             let values = [("{env:PASSWORD}", "WORD"), ("{env:B}", "WORDS")];
-            VALUES.write().unwrap().extend(values.map(|(name, value)| (name.into(), value.into())));
+            VALUES.write().extend(values.map(|(name, value)| (name.into(), value.into())));
             let stored = with_placeholders(&text);
             assert!(!stored.replace("{env:PASSWORD}", "").contains("WORD"));
             assert_eq!((fill_placeholders(&stored), with_placeholders(&stored)), (text, stored));

@@ -4,11 +4,12 @@
 use super::credentials::credentials_in;
 use super::pattern::CUT_CHARS_MIN;
 use super::{End, MASK, Secrets, mask, registered};
+use parking_lot::Mutex;
 use serde_json::Value;
 use std::borrow::Cow;
 use std::collections::HashMap;
 use std::hash::{BuildHasher, RandomState};
-use std::sync::{LazyLock, Mutex, PoisonError};
+use std::sync::LazyLock;
 
 /// The label of each masked value, by a hash with a random key. The hash itself is not stored,
 /// because a simulation has to store the same history each time.
@@ -55,7 +56,7 @@ pub fn labelled(text: &str) -> Option<String> {
 }
 
 fn label_of(value: &Value) -> usize {
-    let mut labels = LABELS.lock().unwrap_or_else(PoisonError::into_inner);
+    let mut labels = LABELS.lock();
     let (hash, next) = (labels.hasher().hash_one(value), labels.len() + 1);
     *labels.entry(hash).or_insert(next)
 }

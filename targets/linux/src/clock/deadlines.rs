@@ -19,9 +19,9 @@ use super::settings::Settings;
 use super::sys::calls::{self, Call};
 use super::sys::{self, timers};
 use nix::libc;
+use parking_lot::Mutex;
 use std::collections::BTreeSet;
 use std::os::fd::{AsRawFd, BorrowedFd};
-use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
 const SECOND_NS: i64 = 1_000_000_000;
@@ -55,12 +55,12 @@ pub(super) struct Untranslated(pub(super) &'static str);
 static UNTRANSLATED: Mutex<BTreeSet<&str>> = Mutex::new(BTreeSet::new());
 
 pub(super) fn note_untranslated(calls: &'static str) {
-    UNTRANSLATED.lock().unwrap_or_else(PoisonError::into_inner).insert(calls);
+    UNTRANSLATED.lock().insert(calls);
 }
 
 /// The calls or the nodes whose deadlines have followed the true clock during a clock fault.
 pub fn untranslated_waits() -> BTreeSet<&'static str> {
-    UNTRANSLATED.lock().unwrap_or_else(PoisonError::into_inner).clone()
+    UNTRANSLATED.lock().clone()
 }
 
 /// The calls that wait for the warden.

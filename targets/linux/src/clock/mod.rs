@@ -57,10 +57,11 @@ pub(crate) use warden::follow;
 use family::{Process, StoppedFamily};
 use memory::{Both, Layout, Memory};
 use nix::libc;
+use parking_lot::{Mutex, MutexGuard};
 use settings::Settings;
 use std::io;
 use std::process::Command;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use targets_core::environment::Clock;
 use targets_core::node_clock::NodeClock;
 
@@ -163,7 +164,7 @@ pub enum Which {
 
 impl NodeClocks {
     fn state(&self) -> MutexGuard<'_, State> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 
     /// Lets clocks go like this from now on, in this process and in all that come from it.

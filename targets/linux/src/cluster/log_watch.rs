@@ -1,9 +1,10 @@
 //! Shows the lines of a log to a callback while they are written, also those that a full log leaves
 //! out. Watches are found by the log's path, so that no environment has to pass them on.
 
+use parking_lot::Mutex;
 use std::fmt;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, PoisonError, Weak};
+use std::sync::{Arc, Weak};
 
 /// A longer line is shown in pieces.
 const LINE_BYTES_MAX: usize = 1 << 20;
@@ -25,7 +26,7 @@ impl LogWatch {
     /// opened from now on.
     pub fn new(log: &Path, on_line: impl Fn(&[u8]) + Send + Sync + 'static) -> Self {
         let watch = Arc::new(Watch { on_line: Box::new(on_line), copy: Mutex::default() });
-        let mut watches = WATCHES.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut watches = WATCHES.lock();
         watches.retain(|(_, watch)| watch.strong_count() > 0);
         watches.push((absolute(log), Arc::downgrade(&watch)));
         Self(watch)
@@ -33,7 +34,7 @@ impl LogWatch {
 
     /// The unmasked text of a log that is not streamed, but copied from another host.
     pub fn take_copy(&self) -> Option<Arc<str>> {
-        self.0.copy.lock().unwrap_or_else(PoisonError::into_inner).take()
+        self.0.copy.lock().take()
     }
 }
 
@@ -52,8 +53,7 @@ pub(super) struct Watchers {
 
 impl Watchers {
     pub(super) fn of(log: &Path) -> Self {
-        let (log, watches) =
-            (absolute(log), WATCHES.lock().unwrap_or_else(PoisonError::into_inner));
+        let (log, watches) = (absolute(log), WATCHES.lock());
         let of_log = watches.iter().filter(|(path, _)| *path == log);
         Self { watches: of_log.map(|(_, watch)| watch.clone()).collect(), line: Vec::new() }
     }
@@ -61,7 +61,7 @@ impl Watchers {
     /// Gives them the whole log, in place of an earlier copy.
     pub(super) fn set_copy(&self, text: &Arc<str>) {
         for watch in self.watches.iter().filter_map(Weak::upgrade) {
-            *watch.copy.lock().unwrap_or_else(PoisonError::into_inner) = Some(Arc::clone(text));
+            *watch.copy.lock() = Some(Arc::clone(text));
         }
     }
 

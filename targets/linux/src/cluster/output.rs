@@ -3,10 +3,10 @@
 //! They are data of a system under test and bounded. A status line ends at [`LINE_BYTES_MAX`]; what
 //! a longer one holds beyond is skipped. At most [`NEWS_MAX`] news wait for the controller.
 
+use parking_lot::{Mutex, MutexGuard};
 use std::collections::VecDeque;
 use std::io::{BufRead, BufReader, Read};
-use std::panic::{RefUnwindSafe, UnwindSafe};
-use std::sync::{Mutex, MutexGuard, OnceLock, PoisonError};
+use std::sync::OnceLock;
 use std::thread::{self, Thread};
 use targets_core::environment::{NodeEvent, NodeNews};
 use targets_core::links::NodeId;
@@ -28,7 +28,7 @@ pub struct NewsDesk {
 }
 
 /// Is told of every start of a node's process, whoever has caused it. It must not block.
-pub trait StartObserver: std::fmt::Debug + Send + Sync + UnwindSafe + RefUnwindSafe {
+pub trait StartObserver: std::fmt::Debug + Send + Sync {
     fn node_started(&self, node: NodeId);
 }
 
@@ -105,8 +105,7 @@ impl NewsDesk {
     }
 
     fn lock(&self) -> MutexGuard<'_, DeskState> {
-        // Nothing that holds the lock can panic half way through a change.
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+        self.state.lock()
     }
 }
 

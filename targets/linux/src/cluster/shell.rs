@@ -8,13 +8,14 @@ use crate::sys;
 use nix::sched::{CloneFlags, setns};
 use nix::sys::signal::{SigSet, Signal, killpg};
 use nix::unistd::Pid;
+use parking_lot::Mutex;
 use std::ffi::OsString;
 use std::io::{self, Write};
 use std::os::fd::OwnedFd;
 use std::os::unix::process::{CommandExt, ExitStatusExt};
 use std::path::PathBuf;
 use std::process::{Command, Stdio};
-use std::sync::{Arc, Mutex, PoisonError, Weak};
+use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 use targets_core::inspection::OUTPUT_BYTES_MAX;
 
@@ -131,14 +132,14 @@ pub struct OutputTail(Arc<Mutex<Vec<u8>>>);
 
 impl OutputTail {
     pub fn text(&self) -> String {
-        let bytes = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let bytes = self.0.lock();
         String::from_utf8_lossy(&bytes[bytes.len().saturating_sub(OUTPUT_BYTES_MAX)..]).into_owned()
     }
 }
 
 impl Write for OutputTail {
     fn write(&mut self, more: &[u8]) -> io::Result<usize> {
-        let mut bytes = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut bytes = self.0.lock();
         bytes.extend_from_slice(more);
         if bytes.len() > 2 * OUTPUT_BYTES_MAX {
             let excess = bytes.len() - OUTPUT_BYTES_MAX;

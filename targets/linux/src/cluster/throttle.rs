@@ -5,12 +5,13 @@ use crate::clock::open_family;
 use crate::process_stat::{ProcessStat, signal_in_order};
 use crate::sys::signal_process;
 use nix::sys::signal::Signal;
+use parking_lot::Mutex;
 use std::convert::Infallible;
 use std::io;
 use std::os::fd::{AsFd, OwnedFd};
 use std::path::PathBuf;
+use std::sync::Arc;
 use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender, channel};
-use std::sync::{Arc, Mutex, PoisonError};
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
@@ -49,7 +50,7 @@ impl Throttle {
 
     /// The part of the time in which the node could run; nothing if it was never seen stopped.
     pub(super) fn cpu_share(&self) -> Option<f64> {
-        *self.share.lock().unwrap_or_else(PoisonError::into_inner)
+        *self.share.lock()
     }
 
     /// Waits for a first measurement, and says whether it shows an effect.
@@ -105,8 +106,7 @@ impl Cycle {
     /// Only whole cycles give the true share, but the first may last longer than a fault can wait.
     fn publish_share(&self) {
         let share = 1.0 - self.seen_stopped.div_duration_f64(self.began.elapsed());
-        *self.share.lock().unwrap_or_else(PoisonError::into_inner) =
-            (!self.seen_stopped.is_zero()).then_some(share);
+        *self.share.lock() = (!self.seen_stopped.is_zero()).then_some(share);
     }
 
     fn keep_stopped(&mut self, since: Instant, is_first: bool) -> bool {

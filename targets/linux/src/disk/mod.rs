@@ -33,6 +33,7 @@ use nix::mount::{MntFlags, MsFlags, mount, umount2};
 use nix::sched::{CloneFlags, setns, unshare};
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
+use parking_lot::{Mutex, MutexGuard};
 use serve::{Server, Watch};
 use stacks::StackRecorder;
 use std::fs::{File, OpenOptions};
@@ -40,7 +41,7 @@ use std::io;
 use std::os::fd::{AsRawFd, OwnedFd};
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, LazyLock, Mutex, MutexGuard, OnceLock, PoisonError, Weak};
+use std::sync::{Arc, LazyLock, OnceLock, Weak};
 use std::time::Instant;
 use targets_core::environment::Disk;
 use targets_core::events::{EventHub, FileDamage};
@@ -149,7 +150,7 @@ fn mixed(number: u64) -> u64 {
 
 impl Ground {
     fn state(&self) -> MutexGuard<'_, State> {
-        let mut state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut state = self.state.lock();
         state.log.now_ns = recording_time_ns(Instant::now());
         state
     }

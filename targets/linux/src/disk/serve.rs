@@ -23,6 +23,7 @@ use fuser::{
 use inodes::{Inodes, Name};
 use nix::libc;
 use nix::sys::stat::SFlag;
+use parking_lot::{Mutex, MutexGuard};
 use std::collections::{HashMap, HashSet};
 use std::ffi::{OsStr, OsString};
 use std::fs::{self, File, Metadata, OpenOptions, Permissions};
@@ -33,7 +34,7 @@ use std::os::unix::fs::{
     symlink,
 };
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use targets_core::events::FileOperation;
 use targets_core::shortage;
@@ -132,11 +133,11 @@ impl Server {
     }
 
     fn inodes(&self) -> MutexGuard<'_, Inodes> {
-        self.inodes.lock().unwrap_or_else(PoisonError::into_inner)
+        self.inodes.lock()
     }
 
     fn known(&self) -> MutexGuard<'_, Known> {
-        self.known.lock().unwrap_or_else(PoisonError::into_inner)
+        self.known.lock()
     }
 
     /// The disk, as long as it has power.

@@ -7,12 +7,13 @@ use crate::tcp_sockets;
 use nix::sys::socket::{ControlMessageOwned, LinkAddr, MsgFlags, recvmsg};
 use nix::sys::time::{TimeSpec, TimeValLike};
 use nix::time::ClockId;
+use parking_lot::Mutex;
 use std::collections::BTreeSet;
 use std::io::{self, IoSliceMut};
 use std::net::IpAddr;
 use std::ops::RangeInclusive;
 use std::os::fd::{AsRawFd, OwnedFd};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 use targets_core::threads;
 
@@ -47,7 +48,7 @@ impl CallWatch {
         // This thread ends last, because closing a packet socket takes tens of milliseconds.
         threads::try_spawn("calls", move || {
             while Arc::strong_count(&shared) > 1 {
-                shared.lock().unwrap_or_else(PoisonError::into_inner).read_packets();
+                shared.lock().read_packets();
                 std::thread::sleep(READ_EVERY);
             }
         })?;
@@ -56,7 +57,7 @@ impl CallWatch {
 
     /// The calls since this was last asked, by the monotonic clock.
     pub fn take(&self) -> Vec<Call> {
-        let mut recorder = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut recorder = self.0.lock();
         recorder.read_packets();
         recorder.log.take(monotonic_ns())
     }

@@ -1,9 +1,10 @@
 //! One run at a time in a namespace: it holds a Lease, and another run takes over an expired one.
 
 use super::kubectl::{Kubectl, KubernetesError};
+use parking_lot::Mutex;
 use serde_json::{Value, json};
 use std::sync::mpsc::{RecvTimeoutError, Sender, channel};
-use std::sync::{Arc, Mutex, OnceLock, PoisonError};
+use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 use targets_core::threads;
 
@@ -82,11 +83,11 @@ impl Lease {
 
     /// Stops renewing it, and leaves it in the namespace.
     pub(super) fn let_expire(&self) {
-        *self.object.lock().unwrap_or_else(PoisonError::into_inner) = None;
+        *self.object.lock() = None;
     }
 
     pub(super) fn release(&self) -> Result<(), KubernetesError> {
-        let held = self.object.lock().unwrap_or_else(PoisonError::into_inner).take();
+        let held = self.object.lock().take();
         match (held, self.lost()) {
             (_, Some(why)) => Err(KubernetesError::Other(why.to_owned())),
             (None, None) => Ok(()),
@@ -115,7 +116,7 @@ fn has_same_holder(one: &Value, other: &Value) -> bool {
 
 /// Its resource version makes this fail if another run has taken over.
 fn renew(kubectl: &Kubectl, object: &Mutex<Option<Value>>) -> Result<(), KubernetesError> {
-    if let Some(object) = &mut *object.lock().unwrap_or_else(PoisonError::into_inner) {
+    if let Some(object) = &mut *object.lock() {
         let path = kubectl.path(GROUP, NAME);
         let replace = |mut lease: Value| {
             lease["spec"]["renewTime"] = now();

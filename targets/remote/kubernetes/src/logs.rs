@@ -7,9 +7,10 @@ use super::kubectl::{Kubectl, Process};
 use super::pod::{Instance, Pod};
 use super::shared::lock;
 use jiff::Timestamp;
+use parking_lot::Mutex;
 use std::io::{BufRead, BufReader, Read, Write};
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 use targets_linux::cluster::log::{self, Copying, LOG_GAP, Stamps};
 
@@ -183,7 +184,7 @@ fn copy_new_lines(mut stream: impl BufRead, log: &mut impl Write, cursor: &Mutex
 #[cfg(test)]
 mod tests {
     use super::{LOG_GAP, copy_new_lines};
-    use std::sync::Mutex;
+    use parking_lot::Mutex;
 
     fn lines(numbers: &[u8]) -> String {
         Vec::from_iter(numbers.iter().map(|n| format!("2025-01-01T00:00:00.{n}Z line\n"))).concat()

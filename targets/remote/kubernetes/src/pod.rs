@@ -1,12 +1,13 @@
 //! A pod as the API describes it, and a watch that keeps the pods of a selector current.
 
 use super::kubectl::{Kubectl, KubernetesError, Process};
+use parking_lot::{Mutex, MutexGuard};
 use serde_json::Value;
 use std::collections::BTreeMap;
 use std::io::BufReader;
 use std::net::IpAddr;
 use std::path::Path;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 use targets_core::threads;
 use targets_linux::cluster::NodeLocation;
@@ -259,6 +260,6 @@ impl PodWatch {
     }
 
     fn lock(&self) -> MutexGuard<'_, Watched> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 }

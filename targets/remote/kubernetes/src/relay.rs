@@ -6,11 +6,12 @@
 use super::kubectl::{Kubectl, KubernetesError, Process};
 use super::tunnel::Tunnel;
 use nix::poll::{PollFd, PollFlags, poll};
+use parking_lot::Mutex;
 use std::io::{self, BufRead, BufReader};
 use std::net::{IpAddr, Ipv4Addr, Shutdown, SocketAddr, TcpListener, TcpStream};
 use std::os::fd::AsFd;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU8, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 use targets_core::threads;
 
@@ -79,7 +80,7 @@ impl PortForward {
     }
 
     fn local_address(&self, port: u16) -> Option<SocketAddr> {
-        let mut running = self.running.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut running = self.running.lock();
         running.retain(|it| !it.has_ended.load(Ordering::Relaxed));
         if !running.iter().any(|it| it.port == port) {
             running.push(self.start(port)?);

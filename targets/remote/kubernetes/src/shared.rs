@@ -7,10 +7,11 @@ use super::lease::Lease;
 use super::pod::{Instance, Pod, PodWatch};
 use super::relay::{Relay, Route};
 use super::selector::SelectedPod;
+use parking_lot::{Mutex, MutexGuard};
 use std::collections::VecDeque;
 use std::net::{IpAddr, Ipv4Addr};
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 use targets_core::environment::{
     Clock, Crossing, EnvironmentError, LinkCounters, LinkSeen, NodeEvent,
@@ -64,7 +65,7 @@ pub(super) struct PodNode {
 }
 
 pub(super) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+    mutex.lock()
 }
 
 impl PodNode {

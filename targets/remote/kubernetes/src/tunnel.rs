@@ -3,14 +3,15 @@
 //!
 //! A frame is a connection's number (4 bytes), its kind (1), a length (2), and that many bytes.
 
+use parking_lot::{Mutex, MutexGuard};
 use std::collections::HashMap;
 use std::io::{self, BufReader, Read, Write};
 use std::net::{IpAddr, Shutdown, SocketAddr, TcpStream};
 use std::os::fd::AsFd;
 use std::os::unix::net::UnixStream;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use targets_core::threads;
 
@@ -98,7 +99,7 @@ impl Tunnel {
     fn send(&self, id: u32, kind: u8, payload: &[u8]) -> io::Result<()> {
         let length = (payload.len() as u16).to_be_bytes();
         let frame = [&id.to_be_bytes()[..], &[kind], &length, payload].concat();
-        self.out.lock().unwrap_or_else(PoisonError::into_inner).write_all(&frame)
+        self.out.lock().write_all(&frame)
     }
 
     /// Dispatches frames until the input ends. Only the end with an address opens connections.
@@ -157,7 +158,7 @@ impl Tunnel {
     }
 
     fn connections(&self) -> MutexGuard<'_, HashMap<u32, SyncSender<Vec<u8>>>> {
-        self.connections.lock().unwrap_or_else(PoisonError::into_inner)
+        self.connections.lock()
     }
 }
 

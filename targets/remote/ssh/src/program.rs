@@ -2,6 +2,7 @@
 
 use flate2::Compression;
 use flate2::write::GzEncoder;
+use parking_lot::Mutex;
 use sha2::{Digest, Sha256};
 use std::collections::BTreeMap;
 use std::env::consts::ARCH;
@@ -9,7 +10,7 @@ use std::fmt::Write as _;
 use std::fs::File;
 use std::io::{self, Read, Write};
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, OnceLock, PoisonError};
+use std::sync::{Arc, OnceLock};
 
 pub(super) struct Program {
     pub(super) hash: String,
@@ -65,7 +66,7 @@ impl Program {
 
     fn read_once(path: &Path) -> Result<Arc<Self>, ProgramError> {
         static READ: Mutex<BTreeMap<PathBuf, Arc<Program>>> = Mutex::new(BTreeMap::new());
-        let mut read = READ.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut read = READ.lock();
         if !read.contains_key(path) {
             let bytes =
                 std::fs::read(path).map_err(|it| ProgramError::Unreadable(path.into(), it))?;

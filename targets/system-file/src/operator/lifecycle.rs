@@ -11,8 +11,9 @@
 
 use super::{Operator, StepError};
 use crate::steps::{Step, Timeout};
+use parking_lot::MutexGuard;
 use std::collections::BTreeMap;
-use std::sync::{Arc, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 use targets_core::links::NodeId;
 use targets_core::threads;
@@ -141,7 +142,7 @@ impl Operator {
     }
 
     fn jobs(&self) -> MutexGuard<'_, BackgroundJobs> {
-        self.background.lock().unwrap_or_else(PoisonError::into_inner)
+        self.background.lock()
     }
 
     fn begin_job<'a>(

@@ -9,11 +9,12 @@ use super::member_state::MemberState;
 use super::membership::Membership;
 use super::steps::{RequestLine, Step, Timeout, shown};
 use lifecycle::BackgroundJobs;
+use parking_lot::Mutex;
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::io::Write;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 use targets_clients::description::Command;
 use targets_clients::drivers::{HttpProbe, Page};
@@ -173,7 +174,7 @@ impl Operator {
 
     /// Commands that use `{shared}` take turns, because some nodes have only a copy of it.
     fn run_with_shared_directory(&self, step: &Step, node: NodeId) -> Result<String, StepError> {
-        let mut archive = self.shared_archive.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut archive = self.shared_archive.lock();
         let failed = |why| StepError { step: shown(step), node, why, output: String::new() };
         let shell = self.shells[usize::from(node.0)].as_ref().ok_or(failed(NO_SHELL.to_owned()))?;
         shell.import_shared(&archive).map_err(failed)?;

@@ -4,12 +4,12 @@ use super::output::{Output, complaint};
 use super::scratch::Scratch;
 use checkers_core::assertions::Finding;
 use checkers_core::history::{Datum, Outcome};
+use parking_lot::Mutex;
 use std::collections::BTreeMap;
 use std::io;
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc::{Receiver, RecvTimeoutError, channel};
-use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};
 use targets_clients::assertions::late;
 use targets_core::interfaces::commands::When;
@@ -145,7 +145,7 @@ impl Plan {
             return scratch.finish();
         }
         let findings = scratch.take();
-        let mut background = self.background.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut background = self.background.lock();
         if background.len() >= BACKGROUND_MAX {
             for over in background.extract_if(.., |scratch| !scratch.has_processes()) {
                 self.report(&over.finish());
@@ -168,7 +168,7 @@ impl Plan {
 
 impl Drop for Plan {
     fn drop(&mut self) {
-        let background = self.background.get_mut().unwrap_or_else(PoisonError::into_inner);
+        let background = self.background.get_mut();
         for scratch in std::mem::take(background) {
             self.report(&scratch.finish());
         }

@@ -15,9 +15,9 @@ use super::known::{BlockSymbols, Known, Lines};
 use super::order::Order;
 use super::recent::Recent;
 use crate::history::{Shape, Symbol, Symbols, Value};
+use parking_lot::Mutex;
 use std::collections::VecDeque;
 use std::io::{self, BufRead, Read};
-use std::sync::Mutex;
 use std::sync::mpsc::{self, Receiver};
 
 /// Large enough to forget what handing it over costs, and small enough for a core's own cache.
@@ -166,7 +166,7 @@ impl<R: BufRead> Ahead<R> {
             self.under_way.push_back(Mutex::new(receiver));
         }
         let Some(receiver) = self.under_way.pop_front() else { return Ok(false) };
-        let receiver = receiver.into_inner().expect("it was never locked");
+        let receiver = receiver.into_inner();
         let block = receiver.recv().expect("a block comes back");
         // A reader that never asks for events must not keep the whole file in memory.
         let is_passed = |old: &mut Block| old.end() + (BLOCK_BYTES as u64) < block.offset_bytes;

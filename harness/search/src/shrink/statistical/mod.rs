@@ -22,8 +22,8 @@ use crate::findings::rate::Rate;
 use harness_case::TestCase;
 use harness_config::checks::CheckSetting;
 use harness_run::executor::outcome::CaseOutcome;
+use parking_lot::Mutex;
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
 /// How long a real candidate waits for writes that no node has.
@@ -194,7 +194,7 @@ impl<'a> Shrinker<'a> {
         let result = self.trials.run_all(count, mode, |number, stop| {
             candidate(best, number).map_or(Trial::Passed, |case| judge.run(&case, is_quick, stop))
         });
-        self.last_batch = judge.events.into_inner().unwrap_or_else(PoisonError::into_inner);
+        self.last_batch = judge.events.into_inner();
         (self.listener.progress)(&self.best.standing(self.trials.runs, self.recipe.faults()));
         result
     }
@@ -269,7 +269,7 @@ impl Judge<'_> {
                 let events = observed.events.events.iter().map(|it| it.event.to_string()).collect();
                 let has_passed = observed.tried.outcome == CaseOutcome::Valid;
                 let failing = self.failure_in(observed, is_quick);
-                let mut all = self.events.lock().unwrap_or_else(PoisonError::into_inner);
+                let mut all = self.events.lock();
                 all.extend((has_passed || failing.is_some()).then_some((!has_passed, events)));
                 failing.into()
             }

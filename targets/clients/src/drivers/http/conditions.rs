@@ -6,8 +6,8 @@ use super::sequence::Saved;
 use super::{HttpClient, Plan};
 use checkers_core::history::{Datum, Op, Outcome};
 use hyper::header::{HeaderMap, HeaderValue, IF_NONE_MATCH};
+use parking_lot::MutexGuard;
 use std::collections::{BTreeSet, VecDeque};
-use std::sync::{MutexGuard, PoisonError};
 use tokio::time::Instant;
 
 const VERSIONS_MAX: usize = 256;
@@ -45,7 +45,7 @@ impl Seen {
 
 impl Plan {
     fn seen(&self) -> MutexGuard<'_, Seen> {
-        self.seen.lock().unwrap_or_else(PoisonError::into_inner)
+        self.seen.lock()
     }
 
     /// Remembers what a read of this value has saved, such as its version.

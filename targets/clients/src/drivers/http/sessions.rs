@@ -9,7 +9,8 @@ use super::login::{Login, LoginStep, Refusal, reason};
 use super::sequence::POLL_PAUSE_MAX;
 use super::{HttpClient, Message, Plan};
 use hyper::header::HeaderMap;
-use std::sync::{Arc, Mutex, PoisonError};
+use parking_lot::Mutex;
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::{Instant, sleep, timeout_at};
 
@@ -25,12 +26,12 @@ static NEWEST: Mutex<Vec<(Login, HeaderMap)>> = Mutex::new(Vec::new());
 
 impl Login {
     pub(super) fn newest_session(&self) -> Option<HeaderMap> {
-        let newest = NEWEST.lock().unwrap_or_else(PoisonError::into_inner);
+        let newest = NEWEST.lock();
         newest.iter().find(|(login, _)| login == self).map(|(_, session)| session.clone())
     }
 
     pub(super) fn share_session(&self, session: &HeaderMap) {
-        let mut newest = NEWEST.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut newest = NEWEST.lock();
         newest.retain(|(login, _)| login != self);
         newest.push((self.clone(), session.clone()));
     }

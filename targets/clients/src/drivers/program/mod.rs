@@ -20,10 +20,11 @@ use crate::description::{self, Start};
 use crate::seat::Seat;
 use checkers_core::history::{Datum, Op, Outcome};
 use checkers_core::watch::{GET, PUT, WATCH};
+use parking_lot::Mutex;
 use process::Process;
 use std::path::PathBuf;
 use std::process::Stdio;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use targets_core::address_book::AddressBook;
 use targets_core::client::{AnyClient, Client};
 use targets_core::interfaces::Interface;
@@ -158,7 +159,7 @@ pub struct ProgramClient {
 impl ProgramClient {
     /// The program that asks this node, started if none runs.
     fn process(&self, node: usize) -> Result<Arc<Process>, String> {
-        let mut processes = self.processes.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut processes = self.processes.lock();
         let running = processes[node].take().filter(|process| !process.has_ended());
         let process = running.map_or_else(|| self.plan.start(node).map(Arc::new), Ok)?;
         processes[node] = Some(Arc::clone(&process));

@@ -12,8 +12,9 @@ use super::super::PROGRAM_HAS_EXITED;
 use super::super::encoding::Encoding;
 use super::super::lines::{Heard, read_line, request_line};
 use checkers_core::history::Op;
+use parking_lot::{Mutex, MutexGuard};
 use std::mem::take;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 use targets_core::vec_map::VecMap;
 use tokio::io::{AsyncWriteExt, BufReader};
@@ -135,7 +136,7 @@ impl Drop for Process {
 impl Talk {
     fn state(&self) -> MutexGuard<'_, State> {
         // Every change of the state is whole, whoever panicked after it.
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+        self.state.lock()
     }
 
     /// Tells everybody who waits that no answer will come.

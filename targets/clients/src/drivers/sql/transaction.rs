@@ -4,8 +4,8 @@ use super::forms::{
     INDEXES, INSERT_UPDATE, MERGE, PAUSES, PREDICATES, SAVEPOINTS, SqlForms, UPDATE_INSERT,
 };
 use super::statements::{Change, Dialect, Row, Sql, Statement};
+use parking_lot::{Mutex, MutexGuard};
 use std::collections::BTreeSet;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use targets_core::interfaces::txn::Micro;
 use targets_core::interfaces::{Reply, Value};
@@ -288,6 +288,6 @@ impl Variety {
     }
 
     fn state(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+        self.state.lock()
     }
 }

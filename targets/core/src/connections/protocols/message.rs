@@ -14,9 +14,7 @@ const LETTERS_IN_BINARY_MIN: usize = 4;
 const TEXT_IN_BINARY_MIN: usize = 12;
 
 /// Each call consumes at least one byte of `data`, and adds the messages that this completes.
-pub(super) trait Framer:
-    Send + Sync + std::panic::UnwindSafe + std::panic::RefUnwindSafe
-{
+pub(super) trait Framer: Send + Sync {
     fn read_caller(&mut self, data: &mut &[u8], events: &mut Vec<Event>) -> Framing;
 
     fn read_server(&mut self, data: &mut &[u8], events: &mut Vec<Event>) -> Framing;

@@ -8,10 +8,11 @@ use crate::nursery::Nursery;
 use crate::relatives;
 use checkers_core::history::model::Exit;
 use checkers_core::history::model::adapter::TRACER_SUSPECTED;
+use parking_lot::Mutex;
 use session::{Recipient, Reports, Session};
 use std::collections::BTreeMap;
 use std::path::PathBuf;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use targets_code::CodeError;
 use targets_code::program::{Program, require_native};
 use targets_code::protocol::{CoverageFiles, FileId, Job, PROBES_MAX, Probe, Wait};
@@ -55,8 +56,7 @@ struct Tasks {
 
 impl NodeTracing {
     fn take_reports(&mut self) {
-        let reports =
-            std::mem::take(&mut *self.reports.lock().unwrap_or_else(PoisonError::into_inner));
+        let reports = std::mem::take(&mut *self.reports.lock());
         self.frequent_functions = reports.frequent_functions.or(self.frequent_functions.take());
         for (slowdown, calls) in self.slowdowns.values_mut() {
             if let Some(function) = &slowdown.function {

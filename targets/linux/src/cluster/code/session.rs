@@ -2,13 +2,14 @@
 
 use crate::nursery::Nursery;
 use crate::sys;
+use parking_lot::Mutex;
 use std::collections::BTreeMap;
 use std::io::{self, BufRead, BufReader, Write};
 use std::os::fd::OwnedFd;
 use std::os::unix::net::UnixStream;
 use std::os::unix::process::CommandExt;
 use std::process::{Child, Command};
-use std::sync::{Arc, Mutex, PoisonError, Weak};
+use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 use targets_code::CodeError;
 use targets_code::protocol::{FLAG, Job, Message};
@@ -97,7 +98,7 @@ impl Drop for Session {
 
 impl Recipient {
     fn receive(&self, message: Message, job: &Job, mut socket: &UnixStream) {
-        let reports = || self.reports.lock().unwrap_or_else(PoisonError::into_inner);
+        let reports = || self.reports.lock();
         match message {
             Message::Called { probe, thread } => {
                 let function = self.functions[probe].clone();

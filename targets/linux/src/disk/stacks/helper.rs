@@ -1,6 +1,7 @@
 //! The processes that look at a thread of a node: this program with ptrace, and `py-spy`.
 
 use crate::sys;
+use parking_lot::{RwLock, RwLockReadGuard};
 use std::io::{self, Read};
 use std::os::fd::OwnedFd;
 use std::os::unix::net::UnixStream;
@@ -8,7 +9,6 @@ use std::os::unix::process::CommandExt;
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{PoisonError, RwLock, RwLockReadGuard};
 use std::time::{Duration, Instant};
 use targets_code::stacks::{ATTACHED, FLAG};
 
@@ -90,7 +90,7 @@ pub(super) struct Helper {
 
 impl Helper {
     pub(super) fn attach(thread: i32, directory: &Path) -> Result<Self, String> {
-        let attached = ATTACHED_HELPERS.read().unwrap_or_else(PoisonError::into_inner);
+        let attached = ATTACHED_HELPERS.read();
         if IS_TRACER_WANTED.load(Ordering::SeqCst) {
             return Err(TRACER_WANTED.to_owned());
         }

@@ -12,9 +12,10 @@ use super::recording_time_ns;
 use crate::clock::thread_directory;
 use checkers_core::value_path::stack::{FileCall, Frame, Frames, RecordedStack};
 use helper::Helper;
+use parking_lot::{Mutex, MutexGuard};
 use python::{PythonThread, is_interpreter};
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
+use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 use targets_code::stacks::{Address, Mappings, Modules, Snapshot, StackError, name_addresses};
 use targets_core::events::{FileOperation, mask_path};
@@ -107,7 +108,7 @@ impl Span {
 
 impl StackRecorder {
     fn recorded(&self) -> MutexGuard<'_, Recorded> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 
     /// Nothing if this operation gets no stack.
@@ -155,7 +156,7 @@ impl StackRecorder {
         let addresses =
             Vec::from_iter(stacks.iter().flat_map(|it| &it.frames).flat_map(|it| &it.0));
         // The files are shared, and so are their positions.
-        let reading = MODULES.lock().unwrap_or_else(PoisonError::into_inner);
+        let reading = MODULES.lock();
         let mut names = name_addresses(&addresses).into_iter();
         drop(reading);
         let mut name = |(addresses, of_python): &(Vec<Address>, Vec<Frame>)| {
@@ -216,7 +217,7 @@ impl PendingStack {
     fn finish(self) -> Result<(Vec<Address>, Vec<Frame>), String> {
         let snapshot = Snapshot::parse(&self.helper.output()?);
         let snapshot = snapshot.ok_or_else(|| StackError::ThreadEnded.to_string())?;
-        let mut modules = MODULES.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut modules = MODULES.lock();
         let mut addresses = modules.unwind(&snapshot, &self.mappings);
         let thread = self.python.iter().flatten().find(|it| {
             it.os_thread_id

@@ -2,11 +2,12 @@
 
 use nix::sys::signal::{SigSet, Signal, killpg};
 use nix::unistd::Pid;
+use parking_lot::Mutex;
 use std::collections::VecDeque;
 use std::io::{self, Read};
 use std::os::unix::process::CommandExt;
 use std::process::{Command, Stdio};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 use targets_core::threads;
 use targets_linux::sys;
@@ -47,7 +48,7 @@ pub fn run(command: &mut Command, timeout: Duration) -> (Result<(), String>, Str
     let program = command.get_program().to_string_lossy().into_owned();
     let result = wait_for(command, timeout, Arc::clone(&output));
     let result = result.unwrap_or_else(|error| Err(format!("cannot run {program}: {error}")));
-    let mut output = output.lock().unwrap_or_else(PoisonError::into_inner);
+    let mut output = output.lock();
     (result, String::from_utf8_lossy(output.make_contiguous()).into_owned())
 }
 
@@ -66,7 +67,7 @@ fn wait_for(
     threads::try_spawn("output", move || {
         let (_done, mut buffer) = (done, [0; 8192]);
         while let Ok(length @ 1..) = reader.read(&mut buffer) {
-            let mut output = output.lock().unwrap_or_else(PoisonError::into_inner);
+            let mut output = output.lock();
             output.extend(&buffer[..length]);
             let excess = output.len().saturating_sub(OUTPUT_BYTES_MAX);
             output.drain(..excess);

@@ -4,6 +4,7 @@
 use super::command::OUTPUT_BYTES_MAX;
 use super::words::{Answer, BEATS, Order, PATIENCE, Part, Said, Told, write_line};
 use crate::LEASE;
+use parking_lot::{Mutex, MutexGuard};
 use std::collections::{BTreeMap, HashMap};
 use std::io::{BufRead, BufReader, Read};
 use std::net::Shutdown;
@@ -11,7 +12,7 @@ use std::os::unix::net::UnixStream;
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::mpsc::{Receiver, RecvTimeoutError, SyncSender, sync_channel};
-use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError, Weak};
+use std::sync::{Arc, OnceLock, Weak};
 use std::time::{Duration, Instant};
 use targets_core::child_exits::ChildExit;
 use targets_core::environment::NodeEvent;
@@ -293,7 +294,7 @@ impl Line {
     }
 
     fn output(&self) -> MutexGuard<'_, UnixStream> {
-        self.out.lock().unwrap_or_else(PoisonError::into_inner)
+        self.out.lock()
     }
 
     fn uses(&self, connection: u64) -> bool {
@@ -301,7 +302,7 @@ impl Line {
     }
 
     fn lock(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+        self.state.lock()
     }
 }
 

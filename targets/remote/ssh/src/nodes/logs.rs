@@ -6,10 +6,11 @@ use super::log_file::{FollowedFile, Gap};
 use super::selector::Selector;
 use super::units;
 use super::words::Service;
+use parking_lot::Mutex;
 use std::collections::VecDeque;
 use std::path::Path;
 use std::process::Command;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 use targets_linux::cluster::{LOG_GAP, LogWatch, log};
 use targets_linux::sys::monotonic_ns;
@@ -66,8 +67,7 @@ impl NodeLog {
     pub(super) fn of_own_node(log: &Path) -> Self {
         let text = Arc::new(Mutex::new(Output::default()));
         let shared = Arc::clone(&text);
-        let add_line =
-            move |line: &[u8]| shared.lock().unwrap_or_else(PoisonError::into_inner).add_line(line);
+        let add_line = move |line: &[u8]| shared.lock().add_line(line);
         Self::Output { text, _watch: LogWatch::new(log, add_line) }
     }
 
@@ -106,7 +106,7 @@ impl NodeLog {
         };
         match self {
             Self::Unknown => missing(&"set `logs` in the inventory"),
-            Self::Output { text, .. } => text.lock().unwrap_or_else(PoisonError::into_inner).text(),
+            Self::Output { text, .. } => text.lock().text(),
             Self::File(file) => file.read(),
             Self::Script(script) => {
                 match command::run(Command::new("sh").args(["-c", script]), COMMAND_WITHIN) {

@@ -1,11 +1,12 @@
 //! Probes between hosts: datagrams that say when they were sent. Each end counts what comes.
 
 use super::words::Arrival;
+use parking_lot::{Mutex, MutexGuard};
 use socket2::{Domain, Socket, Type};
 use std::collections::BTreeSet;
 use std::io;
 use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr, UdpSocket};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 use targets_core::threads;
 use targets_linux::probe::{PROBE_BYTES, Probe};
@@ -122,5 +123,5 @@ fn bind(port: u16) -> io::Result<UdpSocket> {
 }
 
 fn lock(heard: &Mutex<Heard>) -> MutexGuard<'_, Heard> {
-    heard.lock().unwrap_or_else(PoisonError::into_inner)
+    heard.lock()
 }

@@ -4,10 +4,10 @@ use super::line::Line;
 use super::power::{PowerError, PowerSwitch};
 use super::words::{Answer, Order, Part};
 use crate::{Host, restart_agent};
+use parking_lot::Mutex;
 use std::fs::{self, File};
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};
 use targets_core::environment::{NodeEvent, ProcessSeen};
 
@@ -92,7 +92,7 @@ impl HostPower {
     /// Returns whether a power failure of this host has ever lost an unsynced write.
     fn turn_on(&self) -> Result<bool, PowerError> {
         let agent = self.switch.turn_on(|| restart_agent(self.host))?;
-        let mut boot_id = self.boot_id.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut boot_id = self.boot_id.lock();
         if std::mem::replace(&mut *boot_id, agent.boot_id) == *boot_id {
             return Err(PowerError::NotRebooted(self.switch.off.clone()));
         } else if self.was_shut_down.load(Ordering::Relaxed) {
