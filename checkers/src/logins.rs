@@ -1,11 +1,9 @@
 //! Rejected credentials. A client that is locked out learns nothing about a system's availability.
 
-pub use checkers_core::logins::{REFUSED, is_rejection};
-
 use crate::recovery::Probes;
 use crate::roll_call::RollCall;
+use checkers_core::client_error::ClientError;
 use checkers_core::history::{Event, EventType, History};
-use checkers_core::logins::server_reason;
 
 use checkers_core::service::Record;
 
@@ -24,7 +22,7 @@ pub struct Rejection<'a> {
 
 impl<'a> Rejection<'a> {
     fn of(history: &'a History, event: &Event) -> Option<Self> {
-        let reason = server_reason(history.text(event.error?))?;
+        let reason = ClientError::parse(history.text(event.error?)).rejection()?;
         let node = event.node.map_or("a node", |node| history.text(node));
         Some(Self { node, reason, time_ns: event.time_ns })
     }
@@ -60,7 +58,10 @@ fn rejection_in_audit(history: &History) -> Option<String> {
     let of_probes =
         Probes::all_in(history).filter_map(|(_, it)| it.shortfall).flat_map(|it| it.errors);
     of_roll_call.chain(of_probes).find_map(|(node, error)| {
-        Some(Rejection { node: &node, reason: server_reason(&error)?, time_ns: 0 }.describe())
+        Some(
+            Rejection { node: &node, reason: ClientError::parse(&error).rejection()?, time_ns: 0 }
+                .describe(),
+        )
     })
 }
 

@@ -11,8 +11,8 @@
 //! too little work is `unknown`. Only a deadline from the user makes an outage a violation: a slow
 //! machine can cause one too.
 
+use checkers_core::client_error::ErrorCode;
 use checkers_core::evidence_ops::evidence_at;
-use checkers_core::history::model::adapter::errors::ErrorKind;
 use checkers_core::history::{Event, EventType, History, Symbol, Value};
 use checkers_core::reason::Reason;
 use checkers_core::timeline::{Span, Timeline, length, overlap};
@@ -68,7 +68,7 @@ pub fn check_with_conflicts(
     planned: u64,
     recovery_ms: Option<u64>,
 ) -> Judgement {
-    let is_conflict = |error: &str| ErrorKind::of(error) == ErrorKind::Conflict;
+    let is_conflict = |error: &str| ErrorCode::of(error) == ErrorCode::Conflict;
     check_with(target, history, reads, planned, recovery_ms, is_conflict)
 }
 
@@ -274,7 +274,7 @@ impl Class {
         let Event { kind, error, .. } = events[complete];
         let is_contended = self.acknowledged > 0
             && kind == EventType::Fail
-            && error.is_some_and(|it| ErrorKind::of(history.text(it)) == ErrorKind::LockHeld);
+            && error.is_some_and(|it| ErrorCode::of(history.text(it)) == ErrorCode::Held);
         self.attempts += 1;
         let is_conflict =
             kind == EventType::Fail && error.is_some_and(|it| is_conflict(history.text(it)));

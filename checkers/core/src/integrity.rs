@@ -4,14 +4,12 @@
 //! that no other checker draws a conclusion from it. The error is the text of [`unreadable`], and
 //! [`check`] looks for those errors.
 
+use crate::client_error::{ClientError, ErrorCode};
 use crate::history::pairing::Operation;
 use crate::history::{Event, EventType, History, Value};
 use crate::verdict::{Evidence, EvidenceOp, Judgement, OrderEvidence, Verdict};
 use crate::words::{quoted, shortened};
 use std::collections::BTreeMap;
-
-/// Stored histories contain this prefix, so it must not change.
-const PREFIX: &str = "unreadable response: ";
 
 /// Follows that prefix if a client program has judged the response itself.
 const WRONG: &str = "wrong answer: ";
@@ -32,19 +30,14 @@ const NODES_MAX: usize = 9;
 /// its control characters are escaped. The caller masks secrets first.
 pub fn unreadable(body: &str) -> String {
     if body.is_empty() {
-        return format!("{PREFIX}(empty)");
+        return ErrorCode::Unreadable.with("(empty)");
     }
-    format!("{PREFIX}{}", shortened(body, BODY_CHARS_MAX))
+    ErrorCode::Unreadable.with(shortened(body, BODY_CHARS_MAX))
 }
 
 /// The error of an operation whose response a client program has found to be wrong.
 pub fn wrong_answer(why: &str) -> String {
     unreadable(&format!("{WRONG}{why}"))
-}
-
-/// Whether an error was made by [`unreadable`].
-pub fn is_unreadable(error: &str) -> bool {
-    error.starts_with(PREFIX)
 }
 
 /// Judges a history: it is invalid if any response was unreadable.
@@ -56,8 +49,10 @@ pub fn check(history: &History) -> Judgement {
         let Some(completion) = op.complete_index().map(|index| &history.events()[index]) else {
             continue;
         };
-        let error = completion.error.map(|error| history.text(error));
-        let Some(body) = error.and_then(|error| error.strip_prefix(PREFIX)) else { continue };
+        let error = completion.error.map(|error| ClientError::parse(history.text(error)));
+        let Some(ClientError { code: ErrorCode::Unreadable, details: body, .. }) = error else {
+            continue;
+        };
         count += 1;
         if let Some(node) = completion.node {
             *by_node.entry(history.text(node)).or_default() += 1;
@@ -125,7 +120,8 @@ fn evidence_op(history: &History, op: Operation, completion: &Event, body: &str)
 
 #[cfg(test)]
 mod tests {
-    use super::{check, is_unreadable, unreadable};
+    use super::{check, unreadable};
+    use crate::client_error::ErrorCode;
     use crate::history::{Event, EventType, History, Process, Value};
     use crate::verdict::Verdict;
 
@@ -175,7 +171,10 @@ mod tests {
     #[test]
     fn a_recorded_body_is_short_and_has_no_control_characters() {
         let error = unreadable(&"\u{1b}[2J\n::error::é".repeat(10_000));
-        assert!(is_unreadable(&error) && error.ends_with("..."), "{error}");
+        assert!(
+            ErrorCode::of(&error) == ErrorCode::Unreadable && error.ends_with("..."),
+            "{error}"
+        );
         assert!(error.len() < 500 && !error.contains(char::is_control), "{error}");
     }
 }

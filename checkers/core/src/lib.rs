@@ -5,6 +5,7 @@
 pub mod assertions;
 pub mod budget;
 pub mod check_table;
+pub mod client_error;
 pub mod crashes;
 pub mod evidence_ops;
 pub mod fault_names;
@@ -25,8 +26,6 @@ pub mod verdict;
 pub mod views;
 pub mod watch;
 pub mod words;
-
-pub use history::model::adapter::errors as logins;
 
 #[cfg(test)]
 #[allow(dead_code, unreachable_pub, reason = "the tests of two crates share it")]

@@ -17,7 +17,8 @@ use super::Complaints;
 use super::reading::{Dense, Done, Doubts, Names, operations};
 use super::shape::Item;
 use super::subject::show;
-use checkers_core::history::model::adapter::errors::MAY_HAVE_RECEIVED;
+use checkers_core::client_error::{ClientError, ErrorCode};
+
 use checkers_core::history::pairing::Operation;
 use checkers_core::history::{EventType, History, Symbol, Value};
 use checkers_core::nearly_sorted::NearlySorted;
@@ -208,10 +209,10 @@ impl<'h> Queues<'h> {
             }
             (EventType::Fail, _) => {
                 let error = done.complete.and_then(|event| event.error);
-                let error = error.map_or("", |error| history.text(error));
-                if ["empty", "exhausted"].contains(&error.trim_start_matches(':')) {
+                let error = ClientError::parse(error.map_or("", |error| history.text(error)));
+                if error.code == ErrorCode::Empty {
                     self.queue(done).emptied = Some(done.op);
-                } else if error.ends_with(MAY_HAVE_RECEIVED) {
+                } else if error.may_have_received() {
                     self.queue(done).unacknowledged_takes += 1;
                 }
             }

@@ -2,7 +2,7 @@
 //! whose good phases outlast its windows.
 
 use super::{Expectation, Probes};
-use checkers_core::history::model::adapter::errors::ErrorKind;
+use checkers_core::client_error::ErrorCode;
 use checkers_core::history::{EventType, History, Process};
 use checkers_core::service::Record;
 use checkers_core::timeline::Timeline;
@@ -28,11 +28,11 @@ impl Expectation {
             let is_response = event.process != Process::NEMESIS && event.kind != EventType::Invoke;
             let Some(node) = event.node.filter(|_| follows_fault && is_response) else { continue };
             let subject = (period, node, self.is_read(history, event));
-            let error = event.error.map(|it| ErrorKind::of(history.text(it)));
+            let error = event.error.map(|it| ErrorCode::of(history.text(it)));
             if self.is_answer(event) {
                 failing_since_ns.insert(subject, None);
             } else if let Some(since_ns) = failing_since_ns.get_mut(&subject)
-                && error.is_none_or(|kind| kind == ErrorKind::Other)
+                && error.is_none_or(|kind| !kind.is_refusal() && !kind.is_rejection())
                 && event.time_ns >= *since_ns.get_or_insert(event.time_ns) + LASTING_FAILURE_NS
             {
                 relapsed.insert(history.text(node).to_owned());

@@ -2,7 +2,7 @@
 
 use super::{Baseline, Expectation};
 use crate::roll_call::RollCall;
-use checkers_core::history::model::adapter::errors::ErrorKind;
+use checkers_core::client_error::ErrorCode;
 use checkers_core::history::notes::Phase;
 use checkers_core::history::{EventType, History, Symbol, Value};
 use checkers_core::sorting::SharedSort;
@@ -143,12 +143,8 @@ impl Expectation {
                 continue;
             };
             let (invoke, complete) = (&events[invoked], &events[completed]);
-            let is_contended = complete.error.is_some_and(|it| {
-                matches!(
-                    ErrorKind::of(history.text(it)),
-                    ErrorKind::Conflict | ErrorKind::LockHeld | ErrorKind::Mismatch
-                )
-            });
+            let is_contended =
+                complete.error.is_some_and(|it| ErrorCode::of(history.text(it)).is_refusal());
             let Some(node) = complete.node else { continue };
             let (is_read, is_ok) = (self.is_read(history, invoke), complete.kind == EventType::Ok);
             let usage = functions.entry((invoke.f, is_read)).or_default();

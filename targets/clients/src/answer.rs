@@ -13,16 +13,13 @@ use super::description::{Request, Rule};
 use super::{exact_json, shape, template};
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD as BASE64;
+use checkers_core::client_error::{TOO_LONG, with_retry_after};
 use checkers_core::history::{Datum, Op, Outcome};
 use checkers_core::integrity;
 use checkers_core::ranges::{DELETE, SCAN};
-use checkers_core::views::TOO_LONG;
 use serde_json::Value;
-use std::time::Duration;
 use targets_core::interfaces::{Answer, Interface};
 use targets_core::secrets;
-
-const RETRY_AFTER: &str = ", retry after ";
 
 /// The unreadable part of a longer body is recorded first, so that it is not cut off.
 const SHORT_BODY_BYTES_MAX: usize = 160;
@@ -339,13 +336,8 @@ pub fn silence(interface: Interface, op: &Op, why: String) -> Outcome {
 /// Notes in the error of an indeterminate outcome how long its server wants a retry to wait.
 pub fn add_retry_after(outcome: &mut Outcome, seconds: Option<u64>) {
     if let (Outcome::Info(error), Some(seconds)) = (outcome, seconds) {
-        *error = format!("{error}{RETRY_AFTER}{seconds} s").into();
+        *error = with_retry_after(error, seconds).into();
     }
-}
-
-/// The pause that [`add_retry_after`] has noted.
-pub fn retry_after(error: &str) -> Option<Duration> {
-    error.rsplit_once(RETRY_AFTER)?.1.strip_suffix(" s")?.parse().ok().map(Duration::from_secs)
 }
 
 /// What a client program says of an operation.
@@ -380,8 +372,8 @@ pub(super) fn program_outcome(interface: Interface, op: &Op, said: &Value, line:
 mod tests {
     use super::{Heard, Table, exact_json, told};
     use crate::description::Request;
+    use checkers_core::client_error::ErrorCode;
     use checkers_core::history::{Datum, Op, Outcome};
-    use checkers_core::integrity::is_unreadable;
     use serde_json::json;
     use targets_core::interfaces::{Answer, Interface};
 
@@ -394,7 +386,9 @@ mod tests {
         let heard = Heard { status, body: body.as_bytes() };
         match Table::new(&request).unwrap().outcome(Interface::Kv, &op, heard) {
             Outcome::Ok(value) => format!("ok {value}"),
-            Outcome::Fail(error) | Outcome::Info(error) if is_unreadable(&error) => {
+            Outcome::Fail(error) | Outcome::Info(error)
+                if ErrorCode::of(&error) == ErrorCode::Unreadable =>
+            {
                 "unreadable".to_owned()
             }
             Outcome::Fail(_) => "fail".to_owned(),
@@ -519,7 +513,10 @@ mod tests {
                 let (Outcome::Fail(error) | Outcome::Info(error)) = says(junk) else {
                     panic!("{junk} is accepted in {result}");
                 };
-                assert!(is_unreadable(&error) && error.contains(junk), "{error}");
+                assert!(
+                    ErrorCode::of(&error) == ErrorCode::Unreadable && error.contains(junk),
+                    "{error}"
+                );
             }
         }
     }
@@ -528,7 +525,10 @@ mod tests {
     fn a_transaction_that_returns_other_steps_is_unreadable_and_may_have_committed() {
         for result in ["null", "[]", r#"[["w",1,6]]"#, r#"[["w",2,5]]"#, r#"[["r",1,5]]"#] {
             let outcome = program_says(Interface::Txn, "txn", r#"[["w",1,5]]"#, result);
-            assert!(matches!(&outcome, Outcome::Info(error) if is_unreadable(error)), "{result}");
+            assert!(
+                matches!(&outcome, Outcome::Info(error) if ErrorCode::of(error) == ErrorCode::Unreadable),
+                "{result}"
+            );
         }
     }
 

@@ -1,10 +1,8 @@
 //! The first requests to a user's system: a port that is open does not mean that a node answers.
 
-use super::is_missing_key;
+use checkers_core::client_error::ErrorCode;
 use checkers_core::history::{Datum, Op, Outcome};
-use checkers_core::logins::is_rejection;
 use std::time::{Duration, Instant};
-use targets_clients::drivers::is_for_good;
 use targets_core::client::Client;
 use targets_core::interfaces::Interface;
 use targets_core::interfaces::topic::TopicRequest;
@@ -39,8 +37,10 @@ impl Silence {
     /// What is wrong with the node, as a clause that [`Self::why`] can follow.
     pub fn summary(&self) -> String {
         let Self { node, f, why, .. } = self;
-        match is_for_good(why) {
-            _ if is_rejection(why) => format!("{node} is running, but rejects the client's login"),
+        match ErrorCode::of(why).is_permanent() {
+            _ if ErrorCode::of(why).is_rejection() => {
+                format!("{node} is running, but rejects the client's login")
+            }
             true => format!("{node} is running, but the client cannot use it"),
             false => format!(
                 "{node} is running, but its response to `{f}` does not match the system file"
@@ -104,7 +104,9 @@ pub fn await_answers_to(
                 let has_no_client = tap.take_no_client();
                 match outcome {
                     Outcome::Ok(_) => served = true,
-                    Outcome::Fail(why) if is_missing_key(&why) => served = true,
+                    Outcome::Fail(why) if ErrorCode::of(&why) == ErrorCode::MissingKey => {
+                        served = true;
+                    }
                     Outcome::Fail(why) | Outcome::Info(why) => {
                         // The body usually says what a status does not.
                         let quoted =
@@ -116,15 +118,23 @@ pub fn await_answers_to(
             }
             let (node, why, has_no_client) = last.filter(|_| !(served && silent.is_empty()))?;
             // Neither a certificate nor a password changes by being looked at again.
-            if Instant::now() > deadline || is_for_good(&why) || has_no_client {
+            if Instant::now() > deadline || ErrorCode::of(&why).is_permanent() || has_no_client {
                 return Some(Silence {
-                    node: *silent.first().filter(|_| !is_rejection(&why)).unwrap_or(&node),
+                    node: *silent
+                        .first()
+                        .filter(|_| !ErrorCode::of(&why).is_rejection())
+                        .unwrap_or(&node),
                     f: op.f,
                     why: mask_error(&why).into_owned(),
                     has_no_client,
                 });
             }
-            tokio::time::sleep(if is_rejection(&why) { REJECTION_PAUSE } else { ASK_EVERY }).await;
+            tokio::time::sleep(if ErrorCode::of(&why).is_rejection() {
+                REJECTION_PAUSE
+            } else {
+                ASK_EVERY
+            })
+            .await;
         }
     };
     Ok(runtime.map_err(|error| error.to_string())?.block_on(async {

@@ -72,7 +72,6 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use targets_clients::description::{Ready, Speaks};
 use targets_clients::drivers::{ConfigError, Connection, SqlForms, StorableHeaders};
-use targets_clients::maelstrom::is_missing_key;
 use targets_clients::roles::{Topology, TopologyNode};
 use targets_clients::user_workload::UserOperation;
 use targets_core::address_book::AddressBook;

@@ -1,7 +1,8 @@
 //! Whether one node of a user's system answers at its own address, past any load balancer.
 
 use super::greeting::look;
-use super::{ExternalSystem, SystemConfig, is_missing_key};
+use super::{ExternalSystem, SystemConfig};
+use checkers_core::client_error::ErrorCode;
 use checkers_core::history::{Op, Outcome};
 use checkers_core::still_answering::Probe;
 use std::io::{self, Read};
@@ -134,7 +135,7 @@ impl NodeProbe {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().ok()?;
         Some(match runtime.block_on(async move { client.invoke(node, op).await }) {
             Outcome::Ok(_) => true,
-            Outcome::Fail(why) => is_missing_key(&why),
+            Outcome::Fail(why) => ErrorCode::of(&why) == ErrorCode::MissingKey,
             Outcome::Info(_) => false,
         })
     }

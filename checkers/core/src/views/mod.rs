@@ -26,9 +26,6 @@ use std::collections::{BTreeMap, BTreeSet};
 
 pub const CHECKER: &str = "views";
 
-/// How the error of a client ends if an answer has exceeded its limit.
-pub const TOO_LONG: &str = "the response is too long";
-
 /// The most that a sentence quotes of a call or of an answer, in characters.
 const QUOTED_CHARS_MAX: usize = 160;
 

@@ -47,8 +47,6 @@ pub const KEEP_ALIVE: &str = "keep-alive";
 pub const FUNCTIONS: &[&str] = &[PUT, GET, WATCH, DELETE, REVISION, COMPACT, GRANT, KEEP_ALIVE];
 /// The functions that change nothing.
 pub const READS: &[&str] = &[GET, WATCH, REVISION];
-/// How the error of a watch begins whose events were discarded.
-pub const COMPACTED: &str = "compacted";
 
 /// The first anomaly of each kind: its invocations and its sentence.
 #[derive(Default)]

@@ -1,6 +1,7 @@
 //! The operations of a history with revisions.
 
-use super::{COMPACT, COMPACTED, DELETE, GET, GRANT, KEEP_ALIVE, PUT, REVISION, WATCH};
+use super::{COMPACT, DELETE, GET, GRANT, KEEP_ALIVE, PUT, REVISION, WATCH};
+use crate::client_error::ErrorCode;
 use crate::history::{EventType, History};
 use serde::Deserialize;
 
@@ -47,7 +48,7 @@ impl Operation<'_> {
     }
 
     pub(super) fn is_compacted(&self) -> bool {
-        self.error.starts_with(COMPACTED)
+        ErrorCode::of(self.error) == ErrorCode::Compacted
     }
 }
 

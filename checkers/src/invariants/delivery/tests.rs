@@ -2,8 +2,8 @@
 
 use super::super::reading::tests::history;
 use super::DeliveryClaim;
+use checkers_core::client_error::MAY_HAVE_RECEIVED;
 use checkers_core::history::History;
-use checkers_core::history::model::adapter::errors::MAY_HAVE_RECEIVED;
 use checkers_core::verdict::{Judgement, Verdict};
 use proptest::prelude::*;
 

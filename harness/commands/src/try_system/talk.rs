@@ -2,8 +2,8 @@
 //! something that shows it.
 
 use super::findings::Findings;
+use checkers_core::client_error::{ClientError, ErrorCode};
 use checkers_core::history::{Datum, Op, Outcome};
-use checkers_core::integrity::is_unreadable;
 use checkers_core::ranges::{Entry, RangeRequest, SCAN, entries};
 use harness_case::TestCase;
 use harness_config::exit::Failure;
@@ -18,8 +18,7 @@ use std::time::{Duration, Instant};
 use targets_bundled::catalogue::Interface;
 use targets_clients::answer::Heard;
 use targets_clients::diagnosis;
-use targets_clients::drivers::{ClientDriver, is_for_good};
-use targets_clients::maelstrom::is_missing_key;
+use targets_clients::drivers::ClientDriver;
 use targets_clients::user_workload::UserOperation;
 use targets_core::client::{AnyClient, Client};
 use targets_core::interfaces::topic::TopicRequest;
@@ -291,7 +290,10 @@ impl<'a> Talk<'a> {
                 let heard = said.last().map(|(_, heard)| heard.as_str());
                 let (Outcome::Fail(why) | Outcome::Info(why)) = outcome else { return node };
                 patience = patience.max(match heard.map(status) {
-                    _ if is_for_good(&why) || is_unreadable(&why) || is_missing_key(&why) => {
+                    _ if ErrorCode::of(&why).is_permanent()
+                        || ErrorCode::of(&why) == ErrorCode::Unreadable
+                        || ErrorCode::of(&why) == ErrorCode::MissingKey =>
+                    {
                         Duration::ZERO
                     }
                     Some(Some((..500, _)))
@@ -405,13 +407,15 @@ impl<'a> Talk<'a> {
         let heard = said.last().map(|(_, heard)| heard.as_str());
         let is_refusal = matches!(outcome, Outcome::Fail(_))
             && heard.is_some()
-            && !is_unreadable(why)
-            && !is_for_good(why);
+            && ErrorCode::of(why) != ErrorCode::Unreadable
+            && !ErrorCode::of(why).is_permanent();
         // The last response of a sequence need not belong to its first request.
         let client = self.asks.whole_client();
         let only_request = client.request(op.f).filter(|_| !client.has_sequence(op.f));
         match (only_request, heard.and_then(status)) {
-            _ if let Some(reason) = why.strip_prefix(checkers::logins::REFUSED) => {
+            _ if let ClientError { code: ErrorCode::NoLogin, details: reason, .. } =
+                ClientError::parse(why) =>
+            {
                 let cause =
                     format!("the client's login is rejected: {}", harmless_sentence(reason));
                 self.findings.add(node, cause, None);
@@ -419,12 +423,14 @@ impl<'a> Talk<'a> {
             _ if self.asks.compares_views()
                 && heard.is_some()
                 && !is_late
-                && !is_unreadable(why)
-                && !is_for_good(why) =>
+                && ErrorCode::of(why) != ErrorCode::Unreadable
+                && !ErrorCode::of(why).is_permanent() =>
             {
                 self.refused.push((node, op.f));
             }
-            _ if is_refusal && why == "mismatch" => self.refused.push((node, op.f)),
+            _ if is_refusal && ErrorCode::of(why) == ErrorCode::Mismatch => {
+                self.refused.push((node, op.f));
+            }
             (Some(request), Some((status, body))) => {
                 let heard = Heard { status, body: body.as_bytes() };
                 let wanted = match self.held.last() {

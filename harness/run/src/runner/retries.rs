@@ -3,12 +3,12 @@
 //! To generators and checkers it stays one operation, and its attempts are notes of the history.
 
 use super::recorder::Recorder;
+use checkers_core::client_error::{ClientError, ErrorCode};
 use checkers_core::history::{EventType, Op, Outcome};
 use checkers_core::service::Attempt;
 use harness_case::TestCase;
 use std::collections::BTreeMap;
 use std::time::Duration;
-use targets_clients::answer::retry_after;
 use targets_core::links::NodeId;
 use workloads::generator::ThreadId;
 
@@ -81,9 +81,12 @@ impl Retries {
         // A stop cuts a pause short.
         (attempt.start_ns, attempt.end_ns) = (open.since_ns.min(now_ns), now_ns);
         // A retry that succeeds must not hide a damaged response from the integrity check.
-        let is_damaged = error.as_deref().is_some_and(checkers_core::integrity::is_unreadable);
+        let is_damaged = error.as_deref().map(ErrorCode::of) == Some(ErrorCode::Unreadable);
         let backoff = FIRST_PAUSE.saturating_mul(4_u32.saturating_pow(open.retried.into()));
-        let asked = error.as_deref().and_then(retry_after).unwrap_or_default();
+        let asked = error
+            .as_deref()
+            .and_then(|it| ClientError::parse(it).retry_after())
+            .unwrap_or_default();
         let pause =
             if self.retries_at_once { Duration::ZERO } else { backoff.min(PAUSE_MAX).max(asked) };
         recorder.record(now_ns, &attempt);

@@ -9,11 +9,11 @@
 use super::scheduler::{Scheduler, Sweep};
 use crate::verdict::{recovery, run_checks};
 use checkers::audit::{CHECKER, RollCall};
+use checkers_core::client_error::ErrorCode;
 use checkers_core::history::{Datum, History, Op, Outcome};
 use harness_case::TestCase;
 use std::time::Duration;
 use targets_bundled::catalogue::Interface;
-use targets_clients::maelstrom::is_missing_key;
 use targets_system_file::greeting::look;
 
 const PAUSE_NS: u64 = 100_000_000;
@@ -135,7 +135,11 @@ impl<'a> RollCaller<'a> {
             let node = names[usize::from(node.0)].clone();
             let error = match outcome {
                 Outcome::Ok(_) => None,
-                Outcome::Fail(why) if accepts_refusals || is_missing_key(&why) => None,
+                Outcome::Fail(why)
+                    if accepts_refusals || ErrorCode::of(&why) == ErrorCode::MissingKey =>
+                {
+                    None
+                }
                 Outcome::Fail(why) | Outcome::Info(why) => {
                     Some(targets_core::secrets::mask_error(&why).into_owned())
                 }

@@ -14,6 +14,7 @@ use crate::verdict::watch::Watch;
 use checkers::invariants::DeliveryClaim;
 use checkers::logins::Rejection;
 use checkers::recovery::{Capability, Probes};
+use checkers_core::client_error::ClientError;
 use checkers_core::crashes::{Incident, Ruling};
 use checkers_core::history::model::{Exit, FaultSpan};
 use checkers_core::reason::Reason;
@@ -32,7 +33,6 @@ use nemesis::plan::{longest_mean_ms, main_phase_for_ms};
 use nemesis::registry::display_name;
 use reports::Warnings;
 use std::collections::{BTreeMap, BTreeSet};
-use targets_clients::drivers::SqlForms;
 use targets_core::child_exits::ChildExits;
 use targets_linux::may_have_missed_syncs;
 
@@ -191,8 +191,8 @@ fn requested_length_ms(case: &TestCase) -> Option<u64> {
 
 fn unsupported_sql_forms(history: &checkers_core::history::History) -> BTreeSet<String> {
     let errors = history.events().iter().filter_map(|event| Some(history.text(event.error?)));
-    let errors = errors.filter(|error| error.starts_with(SqlForms::UNSUPPORTED));
-    errors.filter_map(|error| Some(screen::harmless(error.split_once(':')?.0))).collect()
+    let forms = errors.filter_map(|error| ClientError::parse(error).unsupported_form());
+    forms.map(|form| screen::harmless(&form)).collect()
 }
 
 fn seconds(ms: u64) -> String {

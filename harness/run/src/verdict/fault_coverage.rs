@@ -9,6 +9,7 @@
 //! A single cut that the system has bypassed makes the run `unknown`: the other cuts may have held
 //! only because that path was idle.
 
+use checkers_core::client_error::PROGRAM_HAS_EXITED;
 use checkers_core::history::model::{Effect, FaultSpan};
 use checkers_core::history::{Event, History};
 use checkers_core::reason::Reason;
@@ -21,7 +22,6 @@ use nemesis::catalogue::{self, Class, Entry};
 use nemesis::plan::PlannedFault;
 use nemesis::registry::display_name;
 use std::collections::{BTreeMap, BTreeSet};
-use targets_clients::drivers::PROGRAM_HAS_EXITED;
 
 /// So many causes are explained, each with so many kinds of faults.
 const CAUSES_MAX: usize = 3;

@@ -3,7 +3,7 @@
 //! A second instance of the system, the shadow, gets a copy of the updates, with some left out or
 //! repeated. Requests then go to it, so the sabotage needs no knowledge of what they mean.
 
-use checkers_core::history::model::adapter::errors::ErrorKind;
+use checkers_core::client_error::ErrorCode;
 use checkers_core::history::trace::Trace;
 use checkers_core::history::{Datum, Op, Outcome};
 use serde_json::{Value, json};
@@ -280,9 +280,9 @@ impl World {
 
     /// Contention is no refusal, so such an attempt does not count.
     fn count_early_update(&mut self, node: NodeId, op: &Op, outcome: &Outcome) {
-        use ErrorKind::{Conflict, Mismatch};
+        use ErrorCode::{Conflict, Mismatch};
         let is_contended = matches!(outcome, Outcome::Fail(error)
-            if matches!(ErrorKind::of(error), Conflict | Mismatch));
+            if matches!(ErrorCode::of(error), Conflict | Mismatch));
         let is_update = self.is_update(op) && self.of.workload.functions.contains(&op.f);
         if self.state.victim.is_none() && is_update && !is_contended {
             let (successes, attempts) =

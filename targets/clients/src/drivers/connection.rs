@@ -4,6 +4,7 @@ use super::config::ClientConfig;
 use super::error::ConfigError;
 use crate::description::Start;
 use crate::seat::Seat;
+use checkers_core::client_error::ErrorCode;
 use std::collections::BTreeMap;
 use std::path::Path;
 use targets_core::address_book::AddressBook;
@@ -13,21 +14,15 @@ use targets_core::links::NodeId;
 use targets_core::remote_client::ClientOptions;
 use targets_core::tap::Tap;
 
-/// How an error begins that no retry resolves: a password does not change by being sent again.
-pub(super) const LOGIN_REFUSED: &str = checkers_core::logins::REFUSED;
-
-/// The same if the login has succeeded, and the server refuses what the client then needs.
-pub(super) const SET_UP_REFUSED: &str = "the server refuses the client's set-up: ";
-
 /// The error of an operation whose SQL the user's tables need, and do not have.
 #[cfg(any(feature = "mysql", feature = "postgres"))]
 pub(super) fn lacks_statement(name: &str) -> String {
-    format!("{SET_UP_REFUSED}no `{name}` in [client.statements]")
+    ErrorCode::SetUpRefused.with(format_args!("no `{name}` in [client.statements]"))
 }
 
 /// The error text for credentials that a node rejects. A run then stops waiting for that node.
 pub fn login_refused(reason: &str) -> String {
-    format!("{LOGIN_REFUSED}{reason}")
+    ErrorCode::NoLogin.with(format_args!("{reason}"))
 }
 
 /// Creates clients that run these commands.

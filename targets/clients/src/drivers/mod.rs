@@ -51,7 +51,6 @@ pub use request::{Operation, Source};
 pub use serves::database_interface;
 pub use sql::forms::SqlForms;
 pub use stdio::{NAME as STDIO, start_relay};
-pub use transport::NOT_TRUSTED;
 pub use unconfined::Unconfined;
 
 use super::description::Start;
@@ -355,19 +354,8 @@ fn check_tls_keys(client: &ClientConfig, cause: &str) -> Result<(), ConfigError>
     Ok(())
 }
 
-/// Whether a node that gives this reason gives it for ever.
-pub fn is_for_good(why: &str) -> bool {
-    why == NOT_TRUSTED
-        || [connection::LOGIN_REFUSED, connection::SET_UP_REFUSED]
-            .iter()
-            .any(|it| why.starts_with(it))
-}
-
 /// How the error of a client program that cannot be started begins.
 pub const PROGRAM_CANNOT_START: &str = "the client program cannot start";
-
-/// The error of an operation during which its client program has ended.
-pub const PROGRAM_HAS_EXITED: &str = "the client program has exited";
 
 #[cfg(test)]
 mod tests {

@@ -1,16 +1,13 @@
 //! A TCP connection to a node, with or without TLS.
 
 use super::tls::Tls;
+use checkers_core::client_error::NOT_TRUSTED;
 use std::fmt::Debug;
 use std::net::{IpAddr, SocketAddr};
 use targets_core::unconnected::unconnected;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpStream;
 use tokio::time::{Instant, timeout_at};
-
-/// What is said of a node whose certificate is not the one that was expected.
-pub const NOT_TRUSTED: &str =
-    "TLS handshake failed: check that the certificate is signed by ca and valid for this name";
 
 pub(super) trait Io: AsyncRead + AsyncWrite + Debug + Send + Unpin {}
 

@@ -33,7 +33,6 @@ pub use beside::serve as serve_beside;
 pub(super) use client::{MaelstromClient, Plan};
 pub use node::become_node;
 pub use simulated::simulated_lines;
-pub use words::is_missing_key;
 
 use targets_virtual_time::servers::LINE_BYTES_MAX;
 

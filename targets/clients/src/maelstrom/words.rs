@@ -27,11 +27,6 @@ const DEFINITE: [i64; 9] = [1, 10, 11, 12, 14, 20, 21, 22, 30];
 /// A key that does not exist.
 const NO_SUCH_KEY: i64 = 20;
 
-/// Whether a read failed only because nothing was written yet, so that its node does serve.
-pub fn is_missing_key(error: &str) -> bool {
-    error.starts_with(&format!("error {NO_SUCH_KEY}:"))
-}
-
 /// The words of one workload.
 #[derive(Debug)]
 pub(super) struct Words {
@@ -227,8 +222,8 @@ fn wrong_echo(asked: &Map<String, Value>, body: &Value) -> Option<String> {
 #[cfg(test)]
 mod tests {
     use super::{Words, Workload};
+    use checkers_core::client_error::ErrorCode;
     use checkers_core::history::{Datum, Op, Outcome};
-    use checkers_core::integrity::is_unreadable;
     use serde_json::{Value, json};
 
     #[test]
@@ -284,7 +279,9 @@ mod tests {
             assert_eq!(Value::Object(asked.clone()), *wanted);
             let said = match words.outcome(&op, &asked, &answer) {
                 Outcome::Ok(value) => format!("ok {value}"),
-                Outcome::Fail(error) | Outcome::Info(error) if is_unreadable(&error) => {
+                Outcome::Fail(error) | Outcome::Info(error)
+                    if ErrorCode::of(&error) == ErrorCode::Unreadable =>
+                {
                     "unreadable".to_owned()
                 }
                 Outcome::Fail(_) => "fail".to_owned(),

@@ -1,9 +1,7 @@
 //! Masks the errors of operations where they are stored or shown. Checks get them as they are.
 
 use super::{End, Secrets, registered};
-use checkers_core::integrity::is_unreadable;
-use checkers_core::logins::server_reason;
-use checkers_core::watch::COMPACTED;
+use checkers_core::client_error::ClientError;
 use std::borrow::Cow;
 
 /// An error without its secrets. Clients shorten what they quote, so it may end within one.
@@ -19,7 +17,8 @@ pub fn shorten_error(text: &str, chars_max: usize) -> Cow<'_, str> {
 
 impl Secrets {
     pub(super) fn mask_error<'a>(&self, error: &'a str) -> Cow<'a, str> {
-        let (label, text) = error.split_at(label_length(error));
+        // A secret may equal one of the words that give the code.
+        let ClientError { label, details: text, .. } = ClientError::parse(error);
         match self.mask_with_credentials(text, End::Cut) {
             Cow::Borrowed(_) => Cow::Borrowed(error),
             Cow::Owned(masked) => Cow::Owned(format!("{label}{masked}")),
@@ -34,19 +33,5 @@ impl Secrets {
                 .is_some_and(|it| masked.starts_with(&*self.mask_with_credentials(it, End::Whole)))
         };
         format!("{}...", &text[..(0..=limit).rfind(is_safe_cut).unwrap_or(0)]).into()
-    }
-}
-
-/// The length of the words with which a client says what kind of error this is. A secret may equal
-/// one of them.
-fn label_length(error: &str) -> usize {
-    if let Some(reason) = server_reason(error) {
-        error.len() - reason.len()
-    } else if is_unreadable(error) {
-        error.find(": ").map_or(0, |at| at + 2)
-    } else if error.starts_with(COMPACTED) {
-        COMPACTED.len()
-    } else {
-        0
     }
 }

@@ -1,8 +1,9 @@
 //! How far the keys and their watchers have come.
 
 use crate::generator::{ThreadId, Update};
+use checkers_core::client_error::ErrorCode;
 use checkers_core::history::{Datum, Op, Outcome};
-use checkers_core::watch::{COMPACT, COMPACTED, DELETE, PUT, WATCH};
+use checkers_core::watch::{COMPACT, DELETE, PUT, WATCH};
 use std::collections::BTreeMap;
 
 #[derive(Clone, Copy)]
@@ -65,11 +66,13 @@ impl Cursors {
     fn resume_from(&self, key: i64, from: i64, outcome: &Outcome) -> Option<i64> {
         match outcome {
             Outcome::Ok(events) => events.to_json().as_array()?.last()?[0].as_i64()?.checked_add(1),
-            Outcome::Fail(error) if error.starts_with(COMPACTED) => match from < self.compacted {
-                true => Some(self.compacted),
-                // The store compacts by itself.
-                false => self.newest.get(&key)?.checked_add(1),
-            },
+            Outcome::Fail(error) if ErrorCode::of(error) == ErrorCode::Compacted => {
+                match from < self.compacted {
+                    true => Some(self.compacted),
+                    // The store compacts by itself.
+                    false => self.newest.get(&key)?.checked_add(1),
+                }
+            }
             _ => None,
         }
     }

@@ -6,14 +6,12 @@ use crate::runner::scheduler::{Scheduler, Sweep};
 use checkers::recovery::{
     Availability, Baseline, Capability, Expectation, LASTING_FAILURE_NS, Window,
 };
-use checkers_core::history::model::adapter::errors::ErrorKind;
+use checkers_core::client_error::ErrorCode;
 use checkers_core::history::notes::Phase;
 use checkers_core::history::{Datum, History, Op, Outcome};
 use harness_case::TestCase;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
-use targets_clients::drivers::SqlForms;
-use targets_clients::maelstrom::is_missing_key;
 use targets_core::links::NodeId;
 use workloads::repetition::Repeater;
 
@@ -106,7 +104,7 @@ impl FunctionProbes {
                 history.events().iter().filter(|it| it.f == f).filter_map(|it| it.error);
             let accepts_refusals = expected.accepts_refusals
                 && !is_read
-                && !errors.any(|it| ErrorKind::of(history.text(it)) == ErrorKind::LockHeld);
+                && !errors.any(|it| ErrorCode::of(history.text(it)) == ErrorCode::Held);
             let subject = |capability, required: usize, examples| Subject {
                 availability: Availability {
                     is_presumed: served.is_presumed,
@@ -279,7 +277,7 @@ impl FunctionProbes {
     fn discard_unsupported_form(&mut self, sweep: &Sweep) -> bool {
         let is_unsupported = matches!(
             sweep.outcomes.first(),
-            Some(Outcome::Fail(error)) if error.starts_with(SqlForms::UNSUPPORTED)
+            Some(Outcome::Fail(error)) if ErrorCode::of(error) == ErrorCode::UnsupportedSql
         );
         if !is_unsupported || self.unsupported_forms == UNSUPPORTED_FORMS_MAX {
             self.unsupported_forms = 0;
@@ -318,9 +316,10 @@ impl FunctionProbes {
         let may_differ = !is_prepared || is_read_stale;
         let is_answer = |error| {
             subject.accepts_refusals
-                || ErrorKind::of(error) == ErrorKind::LockHeld
+                || ErrorCode::of(error) == ErrorCode::Held
                 || may_differ
-                    && (is_missing_key(error) || ErrorKind::of(error) == ErrorKind::Mismatch)
+                    && (ErrorCode::of(error) == ErrorCode::MissingKey
+                        || ErrorCode::of(error) == ErrorCode::Mismatch)
         };
         let mut error = match outcome {
             // A list or a set has grown since the baseline, and takes longer to read.

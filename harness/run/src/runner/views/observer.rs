@@ -3,10 +3,11 @@
 use crate::runner::phase_driver::PhaseDriver;
 use crate::runner::scheduler::Batch;
 use crate::verdict::recovery::{excused_nodes, expectation_of_service, final_servers};
+use checkers_core::client_error::ErrorCode;
 use checkers_core::history::{Event, EventType, History, Op, Outcome, Process};
 use checkers_core::reason::Reason;
 use checkers_core::views::agreement::{Answer, Expected, Knowledge, Progress, Reply, View};
-use checkers_core::views::{Difference, Problem, Side, Summary, TOO_LONG, Transition};
+use checkers_core::views::{Difference, Problem, Side, Summary, Transition};
 use checkers_core::words::{quoted, seconds};
 use harness_case::TestCase;
 use std::collections::BTreeMap;
@@ -207,7 +208,7 @@ impl<'a> Observer<'a> {
                     Answer::Timeout
                 } else {
                     let error = event.error.map_or_default(|it| history.text(it));
-                    if error.ends_with(TOO_LONG) {
+                    if ErrorCode::of(error) == ErrorCode::TooLong {
                         record.exceeded_limit = Some(secrets::mask_error(error).into_owned());
                     }
                     Answer::Error(error.into())

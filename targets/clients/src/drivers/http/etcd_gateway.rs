@@ -7,9 +7,10 @@ use super::{HttpClient, Message, Plan};
 use crate::answer::{silence, success, unreadable};
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD as BASE64;
+use checkers_core::client_error::ErrorCode;
 use checkers_core::history::{Datum, Op, Outcome};
 use checkers_core::ranges::{Entry, RangeRequest};
-use checkers_core::watch::{COMPACT, COMPACTED, DELETE, GET, GRANT, KEEP_ALIVE, PUT, WATCH};
+use checkers_core::watch::{COMPACT, DELETE, GET, GRANT, KEEP_ALIVE, PUT, WATCH};
 use hyper::header::HeaderMap;
 use serde_json::{Value, json};
 use tokio::time::Instant;
@@ -27,7 +28,7 @@ pub(super) enum GatewayError {
     NoLogin(String),
     #[error("{0:.200}")]
     Server(String),
-    #[error("{COMPACTED}: the events before revision {0} are gone")]
+    #[error("{}", ErrorCode::Compacted.with(format_args!("the events before revision {_0} are gone")))]
     Compacted(i64),
     #[error("the server cancelled the watch: {0:.200}")]
     Cancelled(String),

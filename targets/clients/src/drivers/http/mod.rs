@@ -48,10 +48,9 @@ use crate::template::{self, Escape};
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD as BASE64;
 use bytes::Bytes;
+use checkers_core::client_error::{ErrorCode, TOO_LONG};
 use checkers_core::history::{Datum, Op, Outcome};
-use checkers_core::integrity::is_unreadable;
 use checkers_core::ranges::{self, DELETE, SCAN};
-use checkers_core::views::TOO_LONG;
 use checkers_core::watch;
 use etcd_messages::Decoder;
 use exchange::{BodyEnd, Failed, Protocol, Response, Sender, Target};
@@ -488,7 +487,7 @@ impl Plan {
         if self.rejecting_statuses.contains(&response.status)
             && matches!(table.meaning(heard), Meaning::Open)
         {
-            let why = format!("{}{}", checkers_core::logins::UNAUTHORIZED, login::reason(response));
+            let why = ErrorCode::Unauthorized.with(login::reason(response));
             return silence(self.interface, op, why);
         }
         if response.end == BodyEnd::Oversized {
@@ -516,7 +515,7 @@ impl Plan {
             &decode,
         );
         // Without a declared length, only the server's survival shows that the body is complete.
-        if matches!(&outcome, Outcome::Fail(error) | Outcome::Info(error) if is_unreadable(error))
+        if matches!(&outcome, Outcome::Fail(error) | Outcome::Info(error) if ErrorCode::of(error) == ErrorCode::Unreadable)
             && response.may_be_truncated()
             && !exchange::is_alive(address, options.connect_timeout).await
         {

@@ -8,7 +8,7 @@ use super::exchange::{Failed, Response};
 use super::{HttpClient, Message, Plan};
 use crate::answer::{Heard, Meaning, Table, best_rule, extract, silence};
 use crate::description::{Meanings, Request, Rule};
-use checkers_core::history::model::adapter::errors::MAY_HAVE_RECEIVED;
+use checkers_core::client_error::MAY_HAVE_RECEIVED;
 use checkers_core::history::{Datum, Op, Outcome};
 use hyper::header::HeaderMap;
 use std::borrow::Cow;

@@ -8,6 +8,7 @@ use super::exchange::{Failed, Response, Target};
 use super::login::{Login, LoginStep, Refusal, reason};
 use super::sequence::POLL_PAUSE_MAX;
 use super::{HttpClient, Message, Plan};
+use checkers_core::client_error::ErrorCode;
 use hyper::header::HeaderMap;
 use parking_lot::Mutex;
 use std::sync::Arc;
@@ -131,7 +132,7 @@ impl HttpClient {
                         login.share_session(session);
                         *state = NodeSession { headers: Some(session.clone()), refusal: None };
                     }
-                    Err(Failed::NoLogin(why)) if checkers_core::logins::is_rejection(why) => {
+                    Err(Failed::NoLogin(why)) if ErrorCode::of(why).is_rejection() => {
                         state.refusal = Some((Instant::now(), why.clone()));
                     }
                     Err(_) => {}

@@ -1,7 +1,7 @@
 //! Errors of a MySQL server or of its connection, and what they mean for an operation or a login.
 
-use super::super::connection::SET_UP_REFUSED;
 use super::super::login_refused;
+use checkers_core::client_error::{ErrorCode, NOT_TRUSTED};
 use mysql_async::{DriverError, Error};
 
 /// The errors after which a transaction is rolled back although its commit was sent: a changed row
@@ -73,9 +73,8 @@ impl SqlError {
                 "the server requires TLS, so set `ca` in [client]: "
             }
             Self::Server { code: UNSUPPORTED_ISOLATION, .. } => {
-                return format!(
-                    "{SET_UP_REFUSED}{self}; set isolation = \"repeatable-read\" in [client]"
-                );
+                return ErrorCode::SetUpRefused
+                    .with(format_args!("{self}; set isolation = \"repeatable-read\" in [client]"));
             }
             Self::Server { code, .. } if LOGIN_DENIED.contains(code) => "",
             Self::AuthenticationPlugin(_) | Self::NoTls => "",
@@ -103,9 +102,7 @@ impl From<Error> for SqlError {
             }
             Error::Driver(DriverError::NoClientSslFlagFromServer) => Self::NoTls,
             #[cfg(feature = "tls")]
-            Error::Io(mysql_async::IoError::Tls(_)) => {
-                Self::Connection(super::super::NOT_TRUSTED.to_owned())
-            }
+            Error::Io(mysql_async::IoError::Tls(_)) => Self::Connection(NOT_TRUSTED.to_owned()),
             other => Self::Connection(other.to_string()),
         }
     }
@@ -114,7 +111,7 @@ impl From<Error> for SqlError {
 #[cfg(test)]
 mod tests {
     use super::{DriverError, Error, SqlError};
-    use crate::drivers::is_for_good;
+    use checkers_core::client_error::ErrorCode;
 
     fn server(code: u16) -> SqlError {
         SqlError::Server { code, message: String::new() }
@@ -135,8 +132,11 @@ mod tests {
             (plugin.into(), "caching_sha2"),
         ] {
             let text = error.login_failure();
-            assert!(is_for_good(&text) && text.contains(remedy), "{text}");
+            assert!(ErrorCode::of(&text).is_permanent() && text.contains(remedy), "{text}");
         }
-        assert!(!is_for_good(&server(1040).login_failure()), "too many connections");
+        assert!(
+            !ErrorCode::of(&server(1040).login_failure()).is_permanent(),
+            "too many connections"
+        );
     }
 }

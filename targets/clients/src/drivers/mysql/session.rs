@@ -6,7 +6,7 @@ use super::super::typed_request::TypedRequest;
 use super::errors::SqlError;
 use crate::answer::text_of_bytes;
 use crate::description::Isolation;
-use checkers_core::views::TOO_LONG;
+use checkers_core::client_error::TOO_LONG;
 use futures_util::FutureExt;
 use mysql_async::consts::StatusFlags;
 use mysql_async::prelude::Queryable;

@@ -5,8 +5,8 @@
 //! (<https://www.postgresql.org/docs/current/protocol-flow.html>). Behind a COMMIT only the errors
 //! in the table below are definite.
 
-use super::super::connection::{LOGIN_REFUSED, SET_UP_REFUSED};
 use super::stream::NO_POSTGRES;
+use checkers_core::client_error::ErrorCode;
 use checkers_core::integrity;
 use std::error::Error;
 use std::fmt;
@@ -94,13 +94,16 @@ impl Refusal {
             return why.to_owned();
         }
         if self.code.is_none() && self.text.contains(NO_PASSWORD) {
-            return format!(
-                "{LOGIN_REFUSED}the server asks for a password; write USER:{{env:NAME}}@"
-            );
+            return ErrorCode::NoLogin
+                .with(format_args!("the server asks for a password; write USER:{{env:NAME}}@"));
         }
         let in_vain = self.has_code(&LOGIN_IN_VAIN)
             || LOGIN_IN_VAIN_TEXTS.iter().any(|text| self.text.contains(text));
-        if in_vain { format!("{LOGIN_REFUSED}{}", self.text) } else { self.text.clone() }
+        if in_vain {
+            ErrorCode::NoLogin.with(format_args!("{}", self.text))
+        } else {
+            self.text.clone()
+        }
     }
 }
 
@@ -124,7 +127,8 @@ impl OpenError {
             Self::Schema(refusal)
                 if refusal.has_code(&STATEMENT_IN_VAIN) && !refusal.has_code(&RACE_FOR_TABLE) =>
             {
-                format!("{SET_UP_REFUSED}{}; see `statements` in [client]", refusal.text)
+                ErrorCode::SetUpRefused
+                    .with(format_args!("{}; see `statements` in [client]", refusal.text))
             }
             Self::Schema(refusal) | Self::OptionalSetting(refusal) => refusal.text.clone(),
         }

@@ -107,7 +107,7 @@ fn integer(column: &Option<String>) -> Option<i64> {
 #[cfg(test)]
 mod tests {
     use super::{Rows, Value};
-    use checkers_core::integrity::is_unreadable;
+    use checkers_core::client_error::ErrorCode;
 
     /// Rows are separated by `;` and columns by `|`.
     fn rows(text: &str) -> Rows {
@@ -135,7 +135,11 @@ mod tests {
             ("1|NULL;2|NULL", "(1, NULL) (2, NULL)"),
         ] {
             let error = rows(text).register_or_list().unwrap_err();
-            assert!(is_unreadable(error.text()) && error.text().contains(shown), "{error:?}");
+            assert!(
+                ErrorCode::of(error.text()) == ErrorCode::Unreadable
+                    && error.text().contains(shown),
+                "{error:?}"
+            );
         }
         assert!(rows("NULL|{1}").register().is_err() && rows("").integer().is_err());
         assert!(rows("0|5;1|NULL").balances().is_err() && rows("0|5;0|5").balances().is_err());

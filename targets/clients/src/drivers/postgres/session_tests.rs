@@ -8,7 +8,7 @@ use super::address::Address;
 use super::session::{DIALECT, Session};
 use super::stream::negotiate;
 use crate::description::Isolation;
-use checkers_core::logins::is_rejection;
+use checkers_core::client_error::ErrorCode;
 use std::io;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
@@ -65,6 +65,6 @@ async fn the_step_decides_whether_a_denial_rejects_the_credentials() {
         ("deadlock_timeout", "FATAL", false),
     ] {
         let error = error_of_operation(denied, severity).await;
-        assert_eq!(is_rejection(&error), rejects, "{denied} {severity}: {error}");
+        assert_eq!(ErrorCode::of(&error).is_rejection(), rejects, "{denied} {severity}: {error}");
     }
 }

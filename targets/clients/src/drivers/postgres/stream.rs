@@ -4,7 +4,7 @@
 use super::super::login_refused;
 use super::super::tls::Tls;
 use super::super::transport::{Transport, secure};
-use checkers_core::views::TOO_LONG;
+use checkers_core::client_error::TOO_LONG;
 use std::io;
 use std::net::IpAddr;
 use std::pin::Pin;

@@ -8,9 +8,9 @@
 //!
 //! Lines that are written at the same time go out together, and answers come in any order.
 
-use super::super::PROGRAM_HAS_EXITED;
 use super::super::encoding::Encoding;
 use super::super::lines::{Heard, read_line, request_line};
+use checkers_core::client_error::PROGRAM_HAS_EXITED;
 use checkers_core::history::Op;
 use parking_lot::{Mutex, MutexGuard};
 use std::mem::take;

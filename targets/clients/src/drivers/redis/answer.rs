@@ -8,6 +8,7 @@
 //! deep as the server says, until their stack is used up.
 
 use super::super::wire::{NoReply, Wire};
+use checkers_core::client_error::TOO_LONG;
 use std::fmt;
 use std::io::Error;
 use tokio::io::{AsyncBufRead, AsyncBufReadExt, AsyncRead, AsyncReadExt, AsyncWriteExt};
@@ -126,7 +127,7 @@ pub(super) async fn read_bulk(from: &mut (impl AsyncRead + Unpin), length: u64) 
 }
 
 fn closed() -> NoReply {
-    Error::other(format!("the connection was closed, or {}", checkers_core::views::TOO_LONG)).into()
+    Error::other(format!("the connection was closed, or {TOO_LONG}")).into()
 }
 
 pub(super) fn malformed(bytes: &[u8]) -> NoReply {

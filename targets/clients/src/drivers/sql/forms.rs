@@ -28,8 +28,6 @@ impl SqlForms {
         default: "plain; random in a hunt",
         about: "The SQL forms of transactions; see docs/reference/clients.md.",
     };
-    /// How the error of a transaction begins whose form the server lacks.
-    pub const UNSUPPORTED: &str = "the server does not support the SQL form";
 
     /// A random value of the option.
     pub fn draw(stream: &mut Stream) -> String {

@@ -4,6 +4,7 @@ use super::forms::{
     INDEXES, INSERT_UPDATE, MERGE, PAUSES, PREDICATES, SAVEPOINTS, SqlForms, UPDATE_INSERT,
 };
 use super::statements::{Change, Dialect, Row, Sql, Statement};
+use checkers_core::client_error::ErrorCode;
 use parking_lot::{Mutex, MutexGuard};
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -284,7 +285,7 @@ impl Variety {
             return Abort::Error(error);
         };
         self.state().unsupported.insert(form);
-        Abort::Refused(format!("{} {form}: {error}", SqlForms::UNSUPPORTED))
+        Abort::Refused(ErrorCode::UnsupportedSql.with(format_args!("{form}: {error}")))
     }
 
     fn state(&self) -> MutexGuard<'_, State> {

@@ -1,7 +1,6 @@
 //! Decodes the released format of notes into the model. That format and its types hold text and
 //! untyped JSON, which no check or report reads by itself. Writers use the constants of this file.
 
-pub mod errors;
 pub mod fault_text;
 pub(crate) mod uncoded;
 

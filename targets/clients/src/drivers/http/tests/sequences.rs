@@ -2,7 +2,7 @@
 
 use super::{DRIVER, PATIENCE, SystemFile, perform, response, serve};
 use crate::drivers::ClientDriver;
-use checkers_core::history::model::adapter::errors::MAY_HAVE_RECEIVED;
+use checkers_core::client_error::MAY_HAVE_RECEIVED;
 use checkers_core::history::{Datum, Op, Outcome};
 use serde_json::{Value, json};
 use std::sync::atomic::{AtomicU32, Ordering};
