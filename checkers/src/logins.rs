@@ -65,8 +65,8 @@ fn rejection_in_audit(history: &History) -> Option<String> {
     })
 }
 
-/// Describes a rejection of credentials during this span of nanoseconds, or one that lasts until the
-/// end. It may be why clients got no answers.
+/// Describes a rejection of credentials during this span of nanoseconds, or one that lasts until
+/// the end. It may be why clients got no answers.
 pub fn rejection_during(span: Option<(u64, u64)>, history: &History) -> Option<String> {
     let is_in_span =
         |it: &Rejection<'_>| span.is_some_and(|(from, to)| (from..=to).contains(&it.time_ns));

@@ -96,8 +96,8 @@ pub use inside::text::trace_text;
 pub use ladder::ladder;
 pub use logs::LogSampler;
 pub use page::{STYLE, STYLESHEET_NAME};
-pub use warnings::NOT_TESTED;
-pub use warnings::Warnings;
+
+pub use warnings::{Statement, StatementKind, Warnings};
 
 use checkers_core::history::History;
 use checkers_core::history::trace::Trace;
@@ -183,8 +183,13 @@ pub struct RunFacts {
     pub faults: Vec<String>,
     /// Where nodes lived: `local (network namespaces, unprivileged)`.
     pub environment: String,
-    /// What the reader must know about it: "network faults were not available: ...".
-    pub environment_warning: Option<String>,
+    /// Its warnings, limits and notes.
+    pub statements: Vec<Statement>,
+    /// Which of the checks that can be turned off were enforced. Nothing if the run is older than
+    /// those checks, or the history comes from a file.
+    pub enforced_checks: Option<Vec<String>>,
+    /// The checkers of its workload, if a program has brought its own.
+    pub own_checkers: Option<Vec<String>>,
     /// Whether nodes, network, disks and time were simulated: then the run can be repeated exactly.
     #[serde(default)]
     pub simulated: bool,
@@ -213,6 +218,10 @@ pub struct RunFacts {
 }
 
 impl RunFacts {
+    pub fn statements_of(&self, kind: StatementKind) -> impl Iterator<Item = &Statement> {
+        self.statements.iter().filter(move |it| it.kind == kind)
+    }
+
     /// Whether anything is known of the run beside its history.
     pub(crate) fn is_of_a_run(&self) -> bool {
         self.nodes > 0

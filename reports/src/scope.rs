@@ -33,8 +33,12 @@ impl Scope {
             text::bounded(&facts.workload, 60),
             text::duration(operations.end_ns)
         ));
-        let limits = facts.options.iter().filter(|(name, _)| name == crate::NOT_TESTED);
-        scope.untested.extend(limits.take(LIMITS_MAX).map(|(_, limit)| text::plain_long(limit)));
+        let limits = facts
+            .statements_of(crate::StatementKind::NotTested)
+            .filter(|it| it.code != checkers_core::reason::Reason::CrashState);
+        scope.untested.extend(
+            limits.take(LIMITS_MAX).map(|limit| text::plain_long(&limit.text.replace('\n', "; "))),
+        );
         if facts.is_of_a_run() {
             scope.add_faults(facts, cluster);
         }

@@ -26,7 +26,9 @@ use crate::sides::Sides;
 use crate::story::Story;
 use crate::timeline::Timeline;
 use crate::{RunContext, RunFacts, losses, text};
+use crate::{Statement, StatementKind};
 use checkers_core::history::trace::Trace;
+use checkers_core::reason::Reason;
 use checkers_core::verdict::{Evidence, Exemption, Judgement, STRONGEST_HELD, Verdict, decisive};
 
 /// Judgements that are listed.
@@ -340,8 +342,11 @@ fn banners(facts: &RunFacts, operations: &Operations<'_>) -> Vec<Banner> {
         );
         banners.push(banner("Deterministic simulation", said));
     }
-    if let Some(warning) = &facts.environment_warning {
-        let lines = warning.lines().map(text::plain_long).take(WARNING_LINES_MAX);
+    let warnings =
+        Vec::from_iter(facts.statements_of(StatementKind::Warning).map(Statement::with_code));
+    if !warnings.is_empty() {
+        let lines =
+            warnings.iter().flat_map(|it| it.lines()).map(text::plain_long).take(WARNING_LINES_MAX);
         banners.push(banner("Warning", lines.collect::<Vec<_>>().join("; ")));
     }
     if facts.interrupted {
@@ -422,9 +427,19 @@ fn settings(facts: &RunFacts) -> Vec<Fact> {
         ]);
     }
     settings.push(Fact::new("Tribunal", text::plain(&facts.version)));
-    let options = facts.options.iter().filter(|it| it.0 != crate::NOT_TESTED).take(FIGURES_MAX);
-    settings
-        .extend(options.map(|(name, option)| Fact::new(&text::plain(name), text::plain(option))));
+    let list =
+        |names: &Vec<String>| if names.is_empty() { "none".to_owned() } else { names.join(", ") };
+    let checks = [("checks", &facts.enforced_checks), ("own checkers", &facts.own_checkers)];
+    let checks = checks.into_iter().filter_map(|(name, names)| Some((name, list(names.as_ref()?))));
+    // Warnings, limits and crash states have sections of their own.
+    let statements = facts.statements.iter().filter(|it| {
+        matches!(it.kind, StatementKind::AcceptedWarning | StatementKind::Note)
+            && it.code != Reason::CrashState
+    });
+    let statements = statements.map(|it| (it.kind.label(), it.text.replace('\n', "; ")));
+    let options = facts.options.iter().map(|(name, value)| (name.as_str(), value.clone()));
+    let rows = options.chain(checks).chain(statements).take(FIGURES_MAX);
+    settings.extend(rows.map(|(name, value)| Fact::new(&text::plain(name), text::plain(&value))));
     settings
 }
 

@@ -3,124 +3,176 @@
 use checkers_core::reason::Reason;
 use serde::{Deserialize, Serialize};
 
-/// The label of a limit. It also names those among [`crate::RunFacts::options`].
-pub const NOT_TESTED: &str = "not tested";
-
-pub(crate) const WARNING: &str = "warning";
-const ACCEPTED_WARNING: &str = "accepted warning";
-const NOTE: &str = "note";
-
-/// The warnings, limits and notes of one run.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
-pub struct Warnings {
-    /// Problems that the user can mend. `--deny-warnings` fails on these.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub warnings: Vec<String>,
-    /// The warnings whose codes the user has accepted. They never fail a run.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub accepted_warnings: Vec<String>,
-    /// Limits of the environment, or of what can be observed. They never fail a run.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub not_tested: Vec<String>,
-    /// Facts about what the run did. They never fail it.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub notes: Vec<String>,
-    /// In a suite's results, why the test's verdict is unknown.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub reasons: Vec<Reason>,
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    codes: Vec<Coded>,
+/// In the order in which statements are shown.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum StatementKind {
+    /// A problem that the user can mend. Only these fail a run, under `--deny-warnings`.
+    Warning,
+    /// A warning whose code the user has accepted.
+    AcceptedWarning,
+    /// A limit of the environment, or of what can be observed.
+    NotTested,
+    /// A fact about what the run did.
+    Note,
 }
 
-/// The code of a statement.
+impl StatementKind {
+    pub const ALL: [Self; 4] = [Self::Warning, Self::AcceptedWarning, Self::NotTested, Self::Note];
+
+    pub fn label(self) -> &'static str {
+        match self {
+            Self::Warning => "warning",
+            Self::AcceptedWarning => "accepted warning",
+            Self::NotTested => "not tested",
+            Self::Note => "note",
+        }
+    }
+}
+
+/// One warning, limit or note.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-struct Coded {
-    code: Reason,
-    text: String,
+pub struct Statement {
+    pub kind: StatementKind,
+    pub code: Reason,
+    pub text: String,
+}
+
+impl Statement {
+    /// Its text, followed by the code that accepts a warning.
+    pub fn with_code(&self) -> String {
+        format!("{} [{}]", self.text, self.code.code())
+    }
+}
+
+/// The statements of one run. As JSON, it has a list of texts for each kind, and their `codes`.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(from = "Lists", into = "Lists")]
+pub struct Warnings {
+    /// By kind, and then in the order in which they were added.
+    statements: Vec<Statement>,
 }
 
 impl Warnings {
-    /// Adds warnings.
     pub fn warn(&mut self, code: Reason, texts: impl IntoIterator<Item = String>) {
-        for text in texts {
-            self.warnings.push(text.clone());
-            self.codes.push(Coded { code, text });
-        }
+        self.add(StatementKind::Warning, code, texts);
     }
 
-    /// Adds notes.
     pub fn note(&mut self, code: Reason, texts: impl IntoIterator<Item = String>) {
-        for text in texts {
-            self.notes.push(text.clone());
-            self.codes.push(Coded { code, text });
-        }
+        self.add(StatementKind::Note, code, texts);
     }
 
-    /// Adds limits, which are listed under "Not tested".
     pub fn not_tested(&mut self, code: Reason, texts: impl IntoIterator<Item = String>) {
-        for text in texts {
-            self.not_tested.push(text.clone());
-            self.codes.push(Coded { code, text });
-        }
+        self.add(StatementKind::NotTested, code, texts);
     }
 
-    /// Moves the warnings with one of these codes to [`Self::accepted_warnings`].
+    fn add(&mut self, kind: StatementKind, code: Reason, texts: impl IntoIterator<Item = String>) {
+        texts.into_iter().for_each(|text| self.insert(Statement { kind, code, text }));
+    }
+
+    fn insert(&mut self, statement: Statement) {
+        let position = self.statements.partition_point(|it| it.kind <= statement.kind);
+        self.statements.insert(position, statement);
+    }
+
+    /// Adds those of another source.
+    pub fn append(&mut self, other: Self) {
+        other.statements.into_iter().for_each(|statement| self.insert(statement));
+    }
+
+    /// Accepts the warnings that have one of these codes.
     pub fn accept(&mut self, codes: &[Reason]) {
-        for text in std::mem::take(&mut self.warnings) {
-            match codes.contains(&self.code_of(&text)) {
-                true => self.accepted_warnings.push(text),
-                false => self.warnings.push(text),
-            }
+        let is_accepted =
+            |it: &mut Statement| it.kind == StatementKind::Warning && codes.contains(&it.code);
+        for statement in Vec::from_iter(self.statements.extract_if(.., is_accepted)) {
+            self.insert(Statement { kind: StatementKind::AcceptedWarning, ..statement });
         }
     }
 
-    /// The text of a warning, followed by the code that accepts it.
-    pub fn with_code(&self, text: &str) -> String {
-        format!("{text} [{}]", self.code_of(text).code())
+    pub fn retain(&mut self, keep: impl FnMut(&Statement) -> bool) {
+        self.statements.retain(keep);
     }
 
-    /// The first statement with this code.
+    pub fn all(&self) -> &[Statement] {
+        &self.statements
+    }
+
+    pub fn of_kind(&self, kind: StatementKind) -> impl Iterator<Item = &Statement> {
+        self.statements.iter().filter(move |it| it.kind == kind)
+    }
+
+    pub fn texts(&self, kind: StatementKind) -> Vec<String> {
+        self.of_kind(kind).map(|it| it.text.clone()).collect()
+    }
+
+    /// The warnings that are not accepted, each with its code.
+    pub fn unaccepted(&self) -> Vec<String> {
+        self.of_kind(StatementKind::Warning).map(Statement::with_code).collect()
+    }
+
+    pub fn has_unaccepted(&self) -> bool {
+        self.of_kind(StatementKind::Warning).next().is_some()
+    }
+
+    /// The text of the first statement with this code.
     pub fn find(&self, code: Reason) -> Option<&str> {
-        self.labelled().map(|(_, text)| text).find(|text| self.code_of(text) == code)
+        self.statements.iter().find(|it| it.code == code).map(|it| it.text.as_str())
     }
 
-    /// The code of one of its statements.
-    pub fn code_of(&self, text: &str) -> Reason {
-        let coded = self.codes.iter().find(|coded| coded.text == text);
-        coded.map_or_else(|| Reason::of_uncoded(text), |coded| coded.code)
-    }
-
-    /// Whether a statement has this code.
     pub fn has(&self, code: Reason) -> bool {
         self.find(code).is_some()
     }
 
     /// Whether there is no statement of any kind.
     pub fn is_empty(&self) -> bool {
-        self.labelled().next().is_none()
+        self.statements.is_empty()
     }
+}
 
-    /// Adds those of another source.
-    pub fn append(&mut self, other: Self) {
-        self.warnings.extend(other.warnings);
-        self.accepted_warnings.extend(other.accepted_warnings);
-        self.not_tested.extend(other.not_tested);
-        self.notes.extend(other.notes);
-        self.reasons.extend(other.reasons);
-        self.codes.extend(other.codes);
+#[derive(Default, Serialize, Deserialize)]
+#[serde(default)]
+struct Lists {
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    warnings: Vec<String>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    accepted_warnings: Vec<String>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    not_tested: Vec<String>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    notes: Vec<String>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    codes: Vec<Coded>,
+}
+
+#[derive(Serialize, Deserialize)]
+struct Coded {
+    code: Reason,
+    text: String,
+}
+
+impl From<Warnings> for Lists {
+    fn from(all: Warnings) -> Self {
+        let [warnings, accepted_warnings, not_tested, notes] =
+            StatementKind::ALL.map(|it| all.texts(it));
+        let codes =
+            all.statements.into_iter().map(|Statement { code, text, .. }| Coded { code, text });
+        Self { warnings, accepted_warnings, not_tested, notes, codes: codes.collect() }
     }
+}
 
-    /// Every text with its label, in this order: `warning`, `accepted warning`, `not tested` and
-    /// `note`.
-    pub fn labelled(&self) -> impl Iterator<Item = (&'static str, &str)> {
-        let lists = [
-            (WARNING, &self.warnings),
-            (ACCEPTED_WARNING, &self.accepted_warnings),
-            (NOT_TESTED, &self.not_tested),
-            (NOTE, &self.notes),
-        ];
-        lists.into_iter().flat_map(|(label, texts)| texts.iter().map(move |it| (label, &**it)))
+impl From<Lists> for Warnings {
+    fn from(Lists { warnings, accepted_warnings, not_tested, notes, codes }: Lists) -> Self {
+        let mut statements = Vec::new();
+        for (kind, texts) in
+            StatementKind::ALL.into_iter().zip([warnings, accepted_warnings, not_tested, notes])
+        {
+            for text in texts {
+                let coded = codes.iter().find(|coded| coded.text == text);
+                let code = coded.map_or_else(|| Reason::of_uncoded(&text), |coded| coded.code);
+                statements.push(Statement { kind, code, text });
+            }
+        }
+        Self { statements }
     }
 }
 
@@ -152,7 +204,10 @@ mod tests {
         let stored: Warnings = from_value(json!(all)).unwrap();
         let expected =
             [("warning", "denied"), ("accepted warning", "accepted"), ("not tested", "a limit")];
-        assert_eq!(Vec::from_iter(stored.labelled()), expected);
-        assert_eq!(stored.with_code("denied"), "denied [late-exit]");
+        assert_eq!(
+            Vec::from_iter(stored.all().iter().map(|it| (it.kind.label(), &*it.text))),
+            expected
+        );
+        assert_eq!(stored.unaccepted(), ["denied [late-exit]"]);
     }
 }

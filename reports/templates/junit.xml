@@ -4,7 +4,7 @@
 {%- for test in suite.tests %}
     <testcase classname="tribunal" name="{{ test.name }}" time="{{ "{:.3}"|format(test.seconds) }}">
 {%- let reason = test.reason().unwrap_or_default() %}
-{%- let warnings = results.labelled(test) %}
+{%- let warnings = test.labelled_statements() %}
 {%- match test.outcome %}
 {%- when Outcome::Passed %}
 {%- when Outcome::Failed %}

@@ -160,7 +160,11 @@ fn hostile_facts(text: &str) -> RunFacts {
         // With a second one, a selected fault has had no effect whatever the text is.
         faults: vec![text(), "pause".to_owned()],
         environment: text(),
-        environment_warning: Some(text()),
+        statements: reports::StatementKind::ALL
+            .map(|kind| reports::Statement { kind, code: Reason::Other, text: text() })
+            .into(),
+        enforced_checks: Some(vec![text()]),
+        own_checkers: Some(vec![text()]),
         history_damage: Some(text()),
         started_at: text(),
         version: text(),

@@ -330,8 +330,8 @@ mod tests {
         run.fault(1, FaultStep::Healed);
         run.note(&Note::Phase(Phase::FinalReads));
         run.ok("n1", "read", 0, "null", "1");
-        let figures = strict().check("db", &run.history, None).figures;
-        assert!(figures.iter().any(|it| it.1 == "the run ended before its probes"), "{figures:?}");
+        let result = strict().check("db", &run.history, None);
+        assert_eq!(result.why_skipped(), Some("the run ended before its probes"));
 
         let mut rare = Availability::new(Capability::Function("cas".to_owned()), 1);
         (0..2).for_each(|_| rare.add_attempt("n1", 0, Some("refused")));

@@ -19,7 +19,7 @@ fn the_later_setting_counts_and_patterns_add_up() {
          --check log-pattern=c --check converge-within=1250ms",
     );
     let checks = checks.unwrap();
-    assert_eq!((checks.describe().as_str(), checks.log_patterns.len()), ("crashes", 2));
+    assert_eq!((checks.enforced().join(", ").as_str(), checks.log_patterns.len()), ("crashes", 2));
     assert_eq!(checks.converge_within.as_millis(), 1250);
     assert_eq!(checks.log_patterns[0].as_str(), "a=b");
 }

@@ -1,7 +1,7 @@
 //! The case of a stored run, and the command that repeats it.
 
 use super::{CaseDraft, TestCase};
-use harness_config::checks::{CheckSetting, Checks, FACT};
+use harness_config::checks::{CheckSetting, Checks};
 use harness_config::exit::Failure;
 use harness_config::system_file::SystemUnderTest;
 use harness_config::terminal::screen::harmless_sentence;
@@ -13,28 +13,21 @@ use targets_core::environment::Capabilities;
 use targets_system_file::SystemConfig;
 use workloads::added;
 
-/// The fact of a run that names its checkers, if a program has brought its own.
-const OWN_CHECKERS: &str = "own checkers";
-
 impl TestCase {
-    /// That fact, for the record of this case.
-    pub fn own_checkers(&self) -> Option<(&'static str, String)> {
+    /// The checkers of its workload, if a program has brought its own.
+    pub fn own_checkers(&self) -> Option<Vec<String>> {
         (!self.is_exec() && !added::has_bundled_checkers(self.workload))
-            .then(|| (OWN_CHECKERS, self.workload.checkers.join(", ")))
-    }
-
-    /// Whether a program's own checkers have judged a stored run.
-    pub fn had_own_checkers(record: &RunRecord) -> bool {
-        record.facts.options.iter().any(|(name, _)| name == OWN_CHECKERS)
+            .then(|| self.workload.checkers.iter().map(ToString::to_string).collect())
     }
 
     /// Says which checkers of a stored run this program lacks, if any.
     pub fn missing_checkers(record: &RunRecord) -> Option<String> {
-        let (_, names) = record.facts.options.iter().find(|(name, _)| name == OWN_CHECKERS)?;
+        let names = record.facts.own_checkers.as_ref()?;
         let test = &record.facts.workload;
         let is_present = |name| added::find(test).is_some_and(|it| it.checkers.contains(&name));
-        let sentence = format!("this program lacks the checkers of the test {test} ({names})");
-        (!names.split(", ").all(is_present)).then(|| harmless_sentence(&sentence))
+        let sentence =
+            format!("this program lacks the checkers of the test {test} ({})", names.join(", "));
+        (!names.iter().map(String::as_str).all(is_present)).then(|| harmless_sentence(&sentence))
     }
 
     /// The case of a stored run. It needs neither the system's file nor the environment.
@@ -64,8 +57,8 @@ impl TestCase {
         }
         spec.checks.retain(|it| it.switch(harness_config::checks::REMOVED_CHECK).is_none());
         // The audit adds requests, with which a run of an earlier release would not replay.
-        let (audit, mut facts) = (checkers::audit::CHECKER, record.facts.options.iter());
-        if !facts.any(|(name, checks)| name == FACT && checks.contains(audit))
+        let audit = checkers::audit::CHECKER;
+        if !record.facts.enforced_checks.iter().flatten().any(|check| check == audit)
             && Checks::new(&spec.checks, true).is_ok_and(|checks| checks.enforces(audit))
         {
             spec.checks.push(CheckSetting::Disable(audit.into()));

@@ -54,7 +54,7 @@ pub fn load(run: &RunDir, spend: impl FnOnce(usize) -> Spend) -> Result<StoredRu
     let (judged, _) =
         judge_recorded(case.as_ref(), &record, &history, spend(history.len()), &|| false)?;
     // Closures have no identity, so only its result shows that a checker is another one.
-    let stored = TestCase::had_own_checkers(&record).then(|| stored_verdict(run, &history));
+    let stored = record.facts.own_checkers.is_some().then(|| stored_verdict(run, &history));
     let word = judged.verdict.word();
     let is_reversed = |it: &HistoryVerdict| {
         matches!((it.verdict.word(), word), ("invalid", "valid" | "unknown") | ("valid", "invalid"))

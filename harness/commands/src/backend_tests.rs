@@ -27,8 +27,8 @@ fn a_toy_backend_runs_a_test_and_its_record_names_it() {
     assert_eq!(record.facts.environment, "toy (for tests)");
     assert_eq!(record.facts.faults, ["kill-one"]);
     assert_eq!(
-        record.facts.environment_warning.as_deref(),
-        Some("disk: no-floppy\nnot injected for that reason: power-all [unsupported]")
+        record.facts.statements[0].with_code(),
+        "disk: no-floppy\nnot injected for that reason: power-all [unsupported]"
     );
     assert_eq!(TestCase::of_record(&record).unwrap().environment.to_string(), "toy:no-floppy");
     assert!(record.facts.repeat_command.contains("--on toy:no-floppy"));

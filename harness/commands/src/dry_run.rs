@@ -59,10 +59,10 @@ pub(super) fn dry_run(mut case: TestCase) -> Result<Ending, Failure> {
     case.spec.branch.iter().for_each(|branch| say(&format!("  until --branch {branch}")));
     say(&format!(
         "{}\nnothing was started. To run this: {}",
-        screen::warnings(&warnings),
+        screen::statements(warnings.all()),
         shell::command(&words)
     ));
-    if case.spec.deny_warnings && !warnings.warnings.is_empty() {
+    if case.spec.deny_warnings && warnings.has_unaccepted() {
         tell("tribunal: the dry run has warnings, and --deny-warnings was given");
         return Ok(Ending::Unknown);
     }

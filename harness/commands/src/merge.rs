@@ -10,7 +10,7 @@ use harness_config::shard::Shard;
 use harness_config::terminal::output::say;
 use harness_config::terminal::screen::harmless_sentence;
 use harness_store::copy_tree;
-use reports::suite::{Outcome, SuiteFacts, SuiteResults, TestFacts};
+use reports::suite::{Outcome, SuiteFacts, TestFacts};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::Path;
@@ -48,25 +48,23 @@ pub(super) fn merge(args: &MergeArgs) -> Result<Ending, Failure> {
         }
         let part = artefacts::read(folder)?;
         // Otherwise nothing would show that its other shards are missing.
-        if let Some(Err(why)) = part.facts.shard.as_deref().map(str::parse::<Shard>) {
+        if let Some(Err(why)) = part.shard.as_deref().map(str::parse::<Shard>) {
             return Err(Failure::Usage(format!("{}: results.json: {why}", folder.display())));
         }
         parts.push((folder, part));
     }
-    let inputs = Vec::from_iter(parts.iter().map(|(folder, part)| (folder.as_path(), &part.facts)));
+    let inputs = Vec::from_iter(parts.iter().map(|(folder, part)| (folder.as_path(), part)));
     coherence::check(&inputs, harness_store::origin::commit_of_job())
         .map_err(|mismatch| Failure::Usage(harmless_sentence(&mismatch.to_string())))?;
     let _lock = artefacts::lock(out)?;
-    let all: Vec<&SuiteFacts> = parts.iter().map(|(_, part)| &part.facts).collect();
-    let mut merged = SuiteResults::from(joined(&all));
+    let all: Vec<&SuiteFacts> = parts.iter().map(|(_, part)| part).collect();
+    let mut merged = joined(&all);
     let mut taken = BTreeSet::new();
     // A number is that of a folder. Of two tests with the same one, the later gets a new number.
     let numbers = all.iter().flat_map(|facts| &facts.tests).map(|test| test.number);
     let mut free = numbers.max().unwrap_or_default() + 1;
     for (folder, part) in &parts {
-        for test in &part.facts.tests {
-            let warnings = part.warnings.get(&test.number).cloned().unwrap_or_default();
-            let details = part.details.get(&test.number).cloned();
+        for test in &part.tests {
             let mut test = test.clone();
             let old = format!("runs/{:04}", test.number);
             if !taken.insert(test.number) {
@@ -79,21 +77,19 @@ pub(super) fn merge(args: &MergeArgs) -> Result<Ending, Failure> {
             copy_tree(&folder.join(&old), &out.join(&new)).map_err(|error| refused(out, &error))?;
             let report = test.report.as_deref().and_then(|report| report.strip_prefix(&old));
             test.report = report.map(|report| format!("{new}{report}"));
-            merged.warnings.insert(test.number, warnings);
-            merged.details.extend(details.map(|it| (test.number, it)));
             artefacts::add_runs(out, &test);
-            merged.facts.tests.push(test);
+            merged.tests.push(test);
         }
     }
-    merged.facts.tests.sort_by_key(|test| test.number);
+    merged.tests.sort_by_key(|test| test.number);
     for test in missing(&all, free) {
         let _ = fs::remove_dir_all(out.join(test.directory()));
-        merged.facts.tests.push(test);
+        merged.tests.push(test);
     }
     if args.deny_warnings {
         merged.deny_warnings();
     }
-    for test in merged.facts.tests.iter().filter(|test| test.outcome != Outcome::Passed) {
+    for test in merged.tests.iter().filter(|test| test.outcome != Outcome::Passed) {
         suite::print_result(test);
     }
     if let Ok(last) = artefacts::read(out) {
@@ -101,7 +97,7 @@ pub(super) fn merge(args: &MergeArgs) -> Result<Ending, Failure> {
     }
     artefacts::write(out, &mut merged)?;
     artefacts::announce(out, &merged);
-    artefacts::ending(&merged.facts)
+    artefacts::ending(&merged)
 }
 
 fn refused(path: &Path, error: &std::io::Error) -> Failure {
@@ -157,5 +153,8 @@ fn missing(parts: &[&SuiteFacts], free: usize) -> impl Iterator<Item = TestFacts
         retried: Vec::new(),
         repeat_command: format!("tribunal suite --shard {shard}"),
         report: None,
+        reasons: Vec::new(),
+        warnings: Default::default(),
+        details: Default::default(),
     })
 }

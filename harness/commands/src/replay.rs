@@ -116,7 +116,7 @@ fn replay_simulated(
     let (kept, has_halted) =
         keep_until(case, store, &original.origin, (args.trace, halt), Some(&interrupts))?;
     let StoredTrial { run, record, simulated, sentence, report, failures, ending } = &kept;
-    say(&record.opening(run));
+    say(&record.describe(run));
     let mut next = vec![("report", report.clone())];
     if args.trace {
         next.push(("trace", run.file("trace.txt").display().to_string()));

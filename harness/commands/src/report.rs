@@ -1,6 +1,7 @@
 //! `tribunal report`: a stored run's page, made again from its history; or the page of any history.
 
 use checkers_core::history::trace::Trace;
+use checkers_core::reason::Reason;
 use harness_case::cli::ReportArgs;
 use harness_case::cli::invocation::{Action, Invocation};
 use harness_check::Checked;
@@ -12,6 +13,7 @@ use harness_run::verdict::judge::Spend;
 use harness_run::verdict::report_page::Page;
 use harness_store::RunDir;
 use reports::RunFacts;
+use reports::{Statement, StatementKind};
 use std::path::Path;
 use std::time::Duration;
 
@@ -39,7 +41,8 @@ pub(super) fn rewrite(run: &RunDir, path: &Path) -> Result<Result<(), Failure>, 
     let StoredRun { mut record, history, damage, judged, not_checked } =
         stored::load(run, |_| Spend::time(CHECK_BUDGET))?;
     record.facts.history_damage = damage;
-    record.facts.options.extend(not_checked.map(|why| ("note".to_owned(), why)));
+    let note = |text| Statement { kind: StatementKind::Note, code: Reason::Other, text };
+    record.facts.statements.extend(not_checked.map(note));
     let trace = trace(run)?;
     let (judgements, trace) = (&judged.judgements, trace.as_ref());
     let page = Page { run, record: &record, history: &history, judgements, trace };
@@ -75,7 +78,9 @@ fn of_a_file(args: &ReportArgs) -> Result<Ending, Failure> {
         workload: args.model.clone().unwrap_or_else(|| "cas-register".to_owned()),
         faults: Vec::new(),
         environment: String::new(),
-        environment_warning: None,
+        statements: Vec::new(),
+        enforced_checks: None,
+        own_checkers: None,
         simulated: false,
         seed: 0,
         nodes: 0,

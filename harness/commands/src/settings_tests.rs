@@ -103,7 +103,9 @@ fn cases_of(
     }
     let (case, mut said) = (CaseDraft::parse(words)?.resolve()?, reports::Warnings::default());
     add_ignored_settings(&mut said, &case);
-    said.warnings.pop().map_or(Ok(vec![case]), |warning| Err(Failure::Usage(warning)))
+    said.texts(reports::StatementKind::Warning)
+        .pop()
+        .map_or(Ok(vec![case]), |warning| Err(Failure::Usage(warning)))
 }
 
 fn hunted_cases(words: &[String], name: &str) -> Result<Vec<TestCase>, Failure> {
@@ -217,7 +219,7 @@ fn a_setting_that_another_one_makes_pointless_is_a_warning() {
             .unwrap();
         let mut said = reports::Warnings::default();
         add_ignored_settings(&mut said, &case);
-        assert!(said.warnings.concat().starts_with(warning), "{flags}: {said:?}");
+        assert!(said.unaccepted().concat().starts_with(warning), "{flags}: {said:?}");
     }
 }
 

@@ -56,7 +56,7 @@ fn show_run(args: &ShowArgs) -> Result<Ending, Failure> {
     if args.json {
         return print_json(&describe::judged(&run, &record, &judged));
     }
-    let mut text = record.opening(&run);
+    let mut text = record.describe(&run);
     for note in damage.into_iter().chain(not_checked) {
         let _ = writeln!(text, "\nNOTE: {note}");
     }

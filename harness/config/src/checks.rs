@@ -42,9 +42,6 @@ ignore-panic=REGEX
 log-pattern=REGEX
     fail if a line of a node's output matches";
 
-/// The fact of a stored run that lists its checks. Runs of earlier releases have none.
-pub const FACT: &str = "checks";
-
 /// The checks that can be turned off.
 fn switches() -> impl Iterator<Item = &'static str> + Clone {
     checkers_core::check_table::switches().chain([checkers::audit::CHECKER])
@@ -236,10 +233,9 @@ impl Checks {
         !self.relaxed.contains(&check)
     }
 
-    /// The names of the enforced checks, for a run's facts.
-    pub fn describe(&self) -> String {
-        let enforced: Vec<&str> = switches().filter(|name| self.enforces(name)).collect();
-        if enforced.is_empty() { "none".to_owned() } else { enforced.join(", ") }
+    /// Those that can be turned off, and are not.
+    pub fn enforced(&self) -> Vec<String> {
+        switches().filter(|name| self.enforces(name)).map(str::to_owned).collect()
     }
 
     fn apply(&mut self, setting: &CheckSetting) -> Result<(), ChecksError> {

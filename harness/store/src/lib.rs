@@ -24,6 +24,7 @@ pub mod build_id;
 pub mod crash_states;
 pub mod explanation;
 pub mod export;
+mod format_1;
 pub mod history_file;
 pub mod log_excerpts;
 pub mod origin;
@@ -35,6 +36,8 @@ pub mod tested;
 pub mod value_paths;
 
 use checkers_core::sorting::SharedSort;
+use harness_config::terminal::screen::harmless_sentence;
+use reports::{Statement, StatementKind};
 
 use crate::scripted::ScriptedOp;
 use checkers_core::verdict::{Judgement, Verdict};
@@ -50,7 +53,10 @@ use std::io::Write;
 use std::path::{Path, PathBuf};
 
 /// The version of `run.json`. A reader refuses what it does not know.
-pub const FORMAT: u32 = 1;
+pub const FORMAT: u32 = 2;
+
+/// The version of `verdict.json`.
+const VERDICT_FORMAT: u32 = 1;
 
 /// What was asked and found. Everything a later command needs to judge and report the run again.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -87,10 +93,21 @@ pub struct RunRecord {
 }
 
 impl RunRecord {
+    /// What a run is, without its statements.
     pub fn opening(&self, run: &RunDir) -> String {
         let is_imposed = self.arguments.iter().any(|word| word == "--claim");
         let path = run.path().display().to_string();
-        harness_config::terminal::screen::opening_with(&self.facts, &path, &self.claim, is_imposed)
+        harness_config::terminal::screen::opening(&self.facts, &path, &self.claim, is_imposed)
+    }
+
+    /// The same for a stored run, with its warnings and limits. Its file may have been edited.
+    pub fn describe(&self, run: &RunDir) -> String {
+        let warnings = self.facts.statements_of(StatementKind::Warning).map(Statement::with_code);
+        let limits = self.facts.statements_of(StatementKind::NotTested).map(|it| it.text.clone());
+        let lines = warnings.map(|it| ("WARNING", it)).chain(limits.map(|it| ("NOT TESTED", it)));
+        lines.fold(self.opening(run), |text, (label, line)| {
+            format!("{text}\n{label}: {}\n", harmless_sentence(&line.replace('\n', "; ")))
+        })
     }
 
     /// Whether a release made it that recorded neither probes nor doubts.
@@ -100,7 +117,7 @@ impl RunRecord {
 
     /// Whether a release made it that checked only the consistency model. It keeps its verdict.
     pub fn predates_checks(&self) -> bool {
-        self.facts.options.iter().all(|(name, _)| name != harness_config::checks::FACT)
+        self.facts.enforced_checks.is_none()
     }
 }
 
@@ -285,19 +302,23 @@ impl RunDir {
             ))
         };
         // The format is looked at alone first: a newer record may have any shape.
-        let fields: serde_json::Value = serde_json::from_str(&text).map_err(bad)?;
+        let mut fields: serde_json::Value = serde_json::from_str(&text).map_err(bad)?;
         let format = fields["format"].as_u64();
-        if format != Some(FORMAT.into()) {
+        if format == Some(1) {
+            format_1::upgrade_record(&mut fields);
+        } else if format != Some(FORMAT.into()) {
             return Err(Failure::Usage(format!(
-                "{} has format {}, but this version of tribunal reads format {FORMAT}\nuse the \
+                "{} has format {}, but this version of tribunal reads formats 1 and {FORMAT}\nuse the \
                  version that recorded the run",
                 path.display(),
                 format.map_or("none".to_owned(), |format| format.to_string()),
             )));
         }
         // Only the text can give an error its line.
-        let record =
-            RunRecord::deserialize(&fields).or_else(|_| serde_json::from_slice(text.as_bytes()));
+        let record = match RunRecord::deserialize(&fields) {
+            Err(_) if format == Some(FORMAT.into()) => serde_json::from_slice(text.as_bytes()),
+            record => record,
+        };
         Ok((record.map_err(bad)?, CaseSpec::deserialize(&fields["case"]).ok()))
     }
 
@@ -365,7 +386,7 @@ impl RunDir {
         judgements: &[Judgement],
     ) -> Result<(), Failure> {
         let document = serde_json::json!({
-            "format": FORMAT, "verdict": verdict.word(), "judgements": judgements,
+            "format": VERDICT_FORMAT, "verdict": verdict.word(), "judgements": judgements,
             "reasons": checkers_core::verdict::reported(&checkers_core::verdict::unknown_reasons(judgements)),
         });
         self.write_json("verdict.json", &document)

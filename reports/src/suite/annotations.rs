@@ -1,12 +1,12 @@
 //! What GitHub shows beside a change: lines on standard output that its runner obeys.
 
-use super::{Outcome, SuiteFacts, SuiteResults};
+use super::{Outcome, SuiteFacts};
 use crate::text::is_hidden;
 
 /// GitHub shows no more errors of one step, and no more warnings.
 const LINES_MAX: usize = 10;
 
-impl SuiteResults {
+impl SuiteFacts {
     /// The lines of [`annotations`], and a `::warning` for each distinct warning.
     pub fn annotations(&self) -> Vec<String> {
         let warnings = self.shared_warnings().into_iter().filter(super::SharedWarning::is_warning);
@@ -14,7 +14,7 @@ impl SuiteResults {
             let title = property(&warning.test_names());
             format!("::warning title={title}::{}", message(warning.text))
         });
-        annotations(&self.facts).into_iter().chain(warnings).collect()
+        annotations(self).into_iter().chain(warnings).collect()
     }
 }
 

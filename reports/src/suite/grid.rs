@@ -1,6 +1,6 @@
 //! The results of a suite by system, claim and class of fault.
 
-use super::{Outcome, SuiteResults};
+use super::{Outcome, SuiteFacts};
 use crate::text;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -39,10 +39,10 @@ pub(super) struct Cell {
 
 impl Grid {
     /// Nothing if no test has recorded its system.
-    pub(super) fn of(results: &SuiteResults) -> Option<Self> {
+    pub(super) fn of(results: &SuiteFacts) -> Option<Self> {
         let mut rows = Vec::<((String, String), Vec<&str>, BTreeMap<String, Cell>)>::new();
-        for test in results.facts.worst_first() {
-            let tested = results.details.get(&test.number).and_then(|it| it.tested.as_ref());
+        for test in results.worst_first() {
+            let tested = test.details.tested.as_ref();
             let Some((tested, node)) = tested.and_then(|it| Some((it, it.nodes.first()?))) else {
                 continue;
             };

@@ -1,7 +1,7 @@
 //! A suite of runs on one page, and as the files that a CI server reads.
 //!
 //! ```text
-//!   SuiteResults ---> index.html    for people: the failures first, each row opens its report
+//!   SuiteFacts ---> index.html    for people: the failures first, each row opens its report
 //!                |--> junit.xml     for the server's own list of tests
 //!                |--> summary.md    for the page of the job
 //!                '--> annotations   for the page of a change, where GitHub runs the suite
@@ -19,9 +19,8 @@ mod trend;
 
 pub use annotations::annotations;
 pub use details::{TestDetails, TestFinding};
-pub use page::{STYLE, index, junit};
-pub use results::{SharedWarning, SuiteResults};
-pub use summary::markdown;
+pub use page::STYLE;
+pub use results::SharedWarning;
 pub use trend::Earlier;
 
 use checkers_core::sorting::SharedSort;
@@ -99,6 +98,13 @@ pub struct TestFacts {
     pub repeat_command: String,
     /// The run's report, relative to the suite's folder.
     pub report: Option<String>,
+    /// Why its verdict is unknown.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub reasons: Vec<checkers_core::reason::Reason>,
+    #[serde(flatten)]
+    pub warnings: crate::Warnings,
+    #[serde(flatten)]
+    pub details: TestDetails,
 }
 
 impl Outcome {
@@ -161,7 +167,7 @@ impl SuiteFacts {
     }
 
     /// `2 failed, 1 error, 14 passed`.
-    pub fn counts(&self) -> String {
+    fn count_outcomes(&self) -> String {
         counts(&self.tests.iter().map(|test| test.outcome).collect::<Vec<_>>())
     }
 
@@ -244,6 +250,9 @@ mod tests {
             retried: Vec::new(),
             repeat_command: "tribunal run raft --set 'a|b'".to_owned(),
             report: Some("runs/raft-register/x/report.html".to_owned()),
+            reasons: Vec::new(),
+            warnings: Default::default(),
+            details: Default::default(),
         };
         SuiteFacts {
             format: 1,
@@ -262,7 +271,7 @@ mod tests {
 
     #[test]
     fn what_failed_comes_first_and_opens_its_report() {
-        let page = index(&suite("second", Outcome::Failed)).unwrap();
+        let page = suite("second", Outcome::Failed).index().unwrap();
         assert!(page.find("second").unwrap() < page.find("first").unwrap());
         assert!(page.contains("href=\"runs/raft-register/x/report.html\""));
         assert!(page.contains("1 failed, 1 passed"));
@@ -273,11 +282,11 @@ mod tests {
         let mut now = suite("second", Outcome::Passed);
         for outcome in [Outcome::Failed, Outcome::Passed].into_iter().cycle().take(40) {
             let mut next = suite("second", outcome);
-            next.remember(now);
+            next.add_to_trend(now);
             now = next;
         }
         assert_eq!(now.earlier.len(), 30);
-        let page = index(&now).unwrap();
+        let page = now.index().unwrap();
         assert_eq!(page.matches("commit 0123: 1 failed, 1 passed</title>").count(), 15);
         assert_eq!(page.matches("commit 0123: 2 passed</title>").count(), 16);
     }
@@ -286,19 +295,19 @@ mod tests {
     fn text_stays_text_in_every_file() {
         let hostile = "<script>alert(1)</script> [x](http://h) @all \u{1b}[2J | a\nb";
         let suite = suite(hostile, Outcome::Failed);
-        for text in [index(&suite).unwrap(), junit(&suite).unwrap(), markdown(&suite)] {
+        for text in [suite.index().unwrap(), suite.junit().unwrap(), suite.markdown()] {
             assert!(!text.contains("<script>"), "{text}");
         }
-        let summary = markdown(&suite);
+        let summary = suite.markdown();
         assert!(!summary.contains("](http") && !summary.contains("@all"), "{summary}");
         assert_eq!(summary.lines().count(), 5, "{summary}");
-        assert!(!junit(&suite).unwrap().contains('\u{1b}'));
-        assert!(!index(&suite).unwrap().contains('\u{1b}'));
+        assert!(!suite.junit().unwrap().contains('\u{1b}'));
+        assert!(!suite.index().unwrap().contains('\u{1b}'));
     }
 
     #[test]
     fn junit_counts_what_its_readers_count() {
-        let text = junit(&suite("second", Outcome::Error)).unwrap();
+        let text = suite("second", Outcome::Error).junit().unwrap();
         assert!(text.contains("tests=\"2\" failures=\"0\" errors=\"1\" skipped=\"0\""), "{text}");
         assert!(text.contains("<error message=\"read "), "{text}");
         assert!(text.contains("type=\"error\">read "), "GitLab shows only the body: {text}");

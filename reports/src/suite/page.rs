@@ -2,10 +2,11 @@
 
 use super::grid::Grid;
 use super::trend::Trend;
-use super::{Outcome, SuiteFacts, SuiteResults, TestDetails, TestFacts};
+use super::{Outcome, SuiteFacts, TestDetails, TestFacts};
+use crate::ReportError;
+use crate::StatementKind;
 use crate::tested::{TestedNode, origin_label};
 use crate::text::without_controls;
-use crate::{ReportError, Warnings};
 use askama::Template;
 
 /// The file `index.css`. Servers that show artefacts may forbid styles inside pages.
@@ -17,7 +18,6 @@ const FILTER_SCRIPT: &str = include_str!("../../assets/filter.js");
 #[derive(Template)]
 #[template(path = "suite.html")]
 struct Page<'a> {
-    results: &'a SuiteResults,
     suite: &'a SuiteFacts,
     rows: Vec<Row<'a>>,
     nodes: Vec<TestedNode>,
@@ -29,28 +29,28 @@ struct Page<'a> {
 
 struct Row<'a> {
     test: &'a TestFacts,
-    details: TestDetails,
+    details: &'a TestDetails,
     link: Option<String>,
     /// Each with its code.
     warnings: Vec<String>,
-    statements: Warnings,
+    accepted_warnings: Vec<String>,
+    not_tested: Vec<String>,
+    notes: Vec<String>,
     /// How the test ended before this result, oldest first.
     earlier: Vec<(&'a str, Outcome)>,
 }
 
 impl<'a> Page<'a> {
-    fn new(results: &'a SuiteResults) -> Self {
-        let suite = &results.facts;
-        let outcomes = Vec::from_iter(results.new_results().map(|test| test.outcome));
-        let tested = results.details.values().flat_map(|it| &it.tested);
+    fn new(suite: &'a SuiteFacts) -> Self {
+        let outcomes = Vec::from_iter(suite.new_results().map(|test| test.outcome));
+        let tested = suite.tests.iter().flat_map(|it| &it.details.tested);
         Self {
-            results,
             suite,
-            rows: suite.worst_first().into_iter().map(|test| Row::new(results, test)).collect(),
+            rows: suite.worst_first().into_iter().map(|test| Row::new(suite, test)).collect(),
             nodes: tested.flat_map(|it| it.nodes.clone()).collect(),
             kept: suite.tests.len() - outcomes.len(),
             trend: Trend::of(suite, outcomes),
-            grid: Grid::of(results),
+            grid: Grid::of(suite),
         }
     }
 
@@ -61,19 +61,20 @@ impl<'a> Page<'a> {
 }
 
 impl<'a> Row<'a> {
-    fn new(results: &'a SuiteResults, test: &'a TestFacts) -> Self {
-        let details = results.details.get(&test.number).cloned().unwrap_or_default();
-        let suites = results.facts.earlier.iter();
+    fn new(suite: &'a SuiteFacts, test: &'a TestFacts) -> Self {
+        let details = &test.details;
+        let suites = suite.earlier.iter();
         let mut earlier = Vec::from_iter(
             suites.filter_map(|it| Some((it.started_at.as_str(), *it.tests.get(&test.name)?))),
         );
         // The last of them is the kept result itself.
         earlier.pop_if(|_| details.is_kept);
-        let statements = results.warnings.get(&test.number).cloned().unwrap_or_default();
-        let warnings = statements.warnings.iter().map(|it| statements.with_code(it)).collect();
+        let [_, accepted_warnings, not_tested, notes] =
+            StatementKind::ALL.map(|it| test.warnings.texts(it));
+        let warnings = test.warnings.unaccepted();
         let link =
             test.report.clone().or_else(|| test.error_log()).filter(|_| !details.lacks_files);
-        Self { test, details, link, warnings, statements, earlier }
+        Self { test, details, link, warnings, accepted_warnings, not_tested, notes, earlier }
     }
 
     /// Findings explain a verdict, but neither an error nor a failure by `--deny-warnings`.
@@ -96,11 +97,10 @@ impl<'a> Row<'a> {
 #[derive(Template)]
 #[template(path = "junit.xml")]
 struct Junit<'a> {
-    results: &'a SuiteResults,
     suite: &'a SuiteFacts,
 }
 
-impl SuiteResults {
+impl SuiteFacts {
     /// The page `index.html`.
     ///
     /// # Errors
@@ -114,31 +114,14 @@ impl SuiteResults {
     /// # Errors
     /// As [`Self::index`].
     pub fn junit(&self) -> Result<String, ReportError> {
-        Ok(without_controls(&Junit { results: self, suite: &self.facts }.render()?))
+        Ok(without_controls(&Junit { suite: self }.render()?))
     }
-}
-
-/// [`SuiteResults::index`] of a suite without warnings.
-///
-/// # Errors
-/// When a template fails: a mistake in this crate.
-pub fn index(suite: &SuiteFacts) -> Result<String, ReportError> {
-    SuiteResults::from(suite.clone()).index()
-}
-
-/// [`SuiteResults::junit`] of a suite without warnings.
-///
-/// # Errors
-/// As [`index`].
-pub fn junit(suite: &SuiteFacts) -> Result<String, ReportError> {
-    SuiteResults::from(suite.clone()).junit()
 }
 
 #[cfg(test)]
 mod tests {
     use super::super::tests::suite;
     use super::super::{Outcome, SuiteFacts};
-    use super::junit;
 
     /// What the schema of Jenkins (`junit-10.xsd` of its xUnit plugin) lets an element have.
     const ALLOWED: [(&str, &[&str]); 7] = [
@@ -162,7 +145,7 @@ mod tests {
             tests[1].retried.push("no <answer> = none".to_owned());
             all.tests.extend(tests);
         }
-        let text = junit(&all).unwrap();
+        let text = all.junit().unwrap();
         let mut seen = 0;
         for tag in text.split('<').skip(2).filter(|tag| !tag.starts_with('/')) {
             let tag = tag.split('>').next().unwrap();

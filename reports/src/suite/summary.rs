@@ -1,6 +1,6 @@
 //! The summary in Markdown, which CI servers show on the page of a job.
 
-use super::{Outcome, SuiteFacts, SuiteResults, TestFacts};
+use super::{Outcome, SuiteFacts, TestFacts};
 use crate::text::is_hidden;
 
 /// Rows of the table: servers refuse a page that is too long.
@@ -9,27 +9,22 @@ const ROWS_MAX: usize = 100;
 /// The most that is told of one test.
 const TEXT_CHARS_MAX: usize = 900;
 
-impl SuiteResults {
+impl SuiteFacts {
     /// The file `summary.md`: the result, what failed with the sentence that says why, and the
     /// warnings.
     pub fn markdown(&self) -> String {
-        let mut text = format!("## {}: {}\n", plain(&self.facts.suite), self.counts());
-        text.push_str(&failures(&self.facts));
+        let mut text = format!("## {}: {}\n", plain(&self.suite), self.counts());
+        text.push_str(&failures(self));
         let shared = self.shared_warnings();
         if !shared.is_empty() {
             text.push_str("\n| | what | tests |\n|---|---|---|\n");
         }
         for one in shared.iter().take(ROWS_MAX) {
             let (what, tests) = (plain(&one.text.replace('\n', "; ")), plain(&one.test_names()));
-            text.push_str(&format!("| {} | {what} | {tests} |\n", one.label));
+            text.push_str(&format!("| {} | {what} | {tests} |\n", one.kind.label()));
         }
         text + &more(shared.len())
     }
-}
-
-/// [`SuiteResults::markdown`] of a suite without warnings.
-pub fn markdown(suite: &SuiteFacts) -> String {
-    SuiteResults::from(suite.clone()).markdown()
 }
 
 /// Says how many of so many rows a table leaves out.

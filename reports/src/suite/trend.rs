@@ -31,7 +31,7 @@ pub struct Earlier {
 
 impl SuiteFacts {
     /// Remembers the suite whose results lie where these will, and what that one remembered.
-    pub fn remember(&mut self, mut last: Self) {
+    pub(super) fn add_to_trend(&mut self, mut last: Self) {
         let tests = last.tests.iter().map(|test| (test.name.clone(), test.outcome)).collect();
         let earlier = Earlier {
             started_at: last.started_at.clone(),

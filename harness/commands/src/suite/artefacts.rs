@@ -6,7 +6,8 @@ use harness_config::terminal::output::tell;
 use harness_config::terminal::screen::{harmless_sentence, say};
 use harness_store::write_whole;
 use nix::fcntl::Flock;
-use reports::suite::{Outcome, STYLE, SuiteFacts, SuiteResults, TestFacts};
+use reports::suite::{Outcome, STYLE, SuiteFacts, TestFacts};
+
 use std::fs::{self, OpenOptions};
 use std::io::Write;
 use std::path::{Component, Path};
@@ -27,7 +28,7 @@ pub(crate) fn lock(folder: &Path) -> Result<Flock<fs::File>, Failure> {
 }
 
 /// What an earlier suite left in this folder.
-pub(crate) fn read(folder: &Path) -> Result<SuiteResults, Failure> {
+pub(crate) fn read(folder: &Path) -> Result<SuiteFacts, Failure> {
     let path = folder.join("results.json");
     let wrong = |why: String| Failure::Usage(format!("{}: {why}", path.display()));
     let text = fs::read(&path).map_err(|error| {
@@ -39,11 +40,12 @@ pub(crate) fn read(folder: &Path) -> Result<SuiteResults, Failure> {
     if document["format"].as_u64() != Some(FORMAT.into()) {
         return Err(wrong(format!("this version of tribunal reads results of format {FORMAT}")));
     }
-    let mut results = SuiteResults::from_json(&document).map_err(bad)?;
-    for test in &mut results.facts.tests {
+    let mut results: SuiteFacts = serde_json::from_value(document).map_err(bad)?;
+    for test in &mut results.tests {
         test.report = test.report.take().filter(|report| is_of_a_run(report));
         test.number = test.number.min(NUMBER_MAX);
         test.why = test.reason();
+        test.details.started_at.get_or_insert_with(|| results.started_at.clone());
     }
     Ok(results)
 }
@@ -56,10 +58,10 @@ fn is_of_a_run(report: &str) -> bool {
 }
 
 /// Replaces all result files.
-pub(crate) fn write(folder: &Path, results: &mut SuiteResults) -> Result<(), Failure> {
+pub(crate) fn write(folder: &Path, results: &mut SuiteFacts) -> Result<(), Failure> {
     super::details::complete(results, folder);
     let internal = |error: &dyn std::fmt::Display| Failure::Internal(error.to_string());
-    let document = results.to_json().map_err(|error| internal(&error))?;
+    let document = serde_json::to_value(&*results).map_err(|error| internal(&error))?;
     let files = [
         ("results.json", format!("{document:#}")),
         ("junit.xml", results.junit().map_err(|error| internal(&error))?),
@@ -89,7 +91,7 @@ pub(crate) fn add_runs(folder: &Path, test: &TestFacts) {
 }
 
 /// Prints the final results, and tells a CI server that wants to be told.
-pub(crate) fn announce(folder: &Path, results: &SuiteResults) {
+pub(crate) fn announce(folder: &Path, results: &SuiteFacts) {
     if let Some(page) = std::env::var_os("GITHUB_STEP_SUMMARY") {
         // A page that cannot be written is no reason to lose the result.
         let opened = OpenOptions::new().append(true).create(true).open(page);
@@ -99,11 +101,11 @@ pub(crate) fn announce(folder: &Path, results: &SuiteResults) {
     for warning in results.shared_warnings() {
         let lines: Vec<String> = warning.text.lines().map(harmless_sentence).collect();
         let (label, tests) =
-            (warning.label.to_uppercase(), harmless_sentence(&warning.test_names()));
+            (warning.kind.label().to_uppercase(), harmless_sentence(&warning.test_names()));
         say(&format!("\n{label}: {}\n  in: {tests}", lines.join("\n  ")));
     }
     say(&format!("\n{}\n   report  {}", results.counts(), folder.join("index.html").display()));
-    if results.facts.tests.iter().any(|it| it.verdict.as_deref() == Some("unknown")) {
+    if results.tests.iter().any(|it| it.verdict.as_deref() == Some("unknown")) {
         say(harness_config::terminal::remedies::describe([]).trim_end());
     }
 }

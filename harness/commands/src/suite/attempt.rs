@@ -27,6 +27,8 @@ pub(super) struct Attempt {
     pub(super) report: Option<String>,
     pub(super) repeat_command: Option<String>,
     pub(super) warnings: Warnings,
+    /// Why its verdict is unknown.
+    pub(super) reasons: Vec<checkers_core::reason::Reason>,
 }
 
 /// Executes the run of a test, with a new seed unless it has one.
@@ -56,18 +58,19 @@ pub(super) fn attempt(options: &CaseDraft, store: &Path, cancelled: &dyn Fn() ->
         Ending::Unknown => Some("unknown"),
         Ending::Interrupted | Ending::FaultsRemain => None,
     };
-    let mut warnings = run.as_ref().map_or_default(warnings::read);
+    let warnings = run.as_ref().map_or_default(warnings::read);
     let Some((run, verdict)) = run.zip(verdict) else {
         let interrupted = ending == Ending::Interrupted;
         return Attempt { interrupted, warnings, ..without_verdict(&last_lines) };
     };
-    warnings.reasons = checkers_core::verdict::reported(&checkers_core::verdict::unknown_reasons(
+    let reasons = checkers_core::verdict::reported(&checkers_core::verdict::unknown_reasons(
         &run.judgements().unwrap_or_default(),
     ));
     let has_report = run.file("report.html").is_file();
     Attempt {
         verdict: Some(verdict),
         interrupted: false,
+        reasons,
         may_pass: ending == Ending::Unknown,
         why: tried.and_then(|tried| why_not_valid(tried.outcome)),
         report: has_report.then(|| format!("{}/report.html", run.name())),

@@ -4,19 +4,22 @@ use crate::stored_hunt;
 use crate::verify::{DIRECTORY, RESULTS};
 use harness_search::findings::verify::{Answer, Verification};
 use harness_store::{RunDir, tested};
-use reports::suite::{SuiteResults, TestDetails, TestFacts, TestFinding};
+use reports::suite::{Outcome, SuiteFacts, TestDetails, TestFacts, TestFinding};
 use std::collections::BTreeMap;
 use std::path::Path;
 
 /// Gives details to the tests that have none yet, and drops links to files that are missing.
-pub(super) fn complete(results: &mut SuiteResults, directory: &Path) {
-    for test in &results.facts.tests {
+pub(super) fn complete(results: &mut SuiteFacts, directory: &Path) {
+    for test in &mut results.tests {
         let store = directory.join(test.directory());
-        let details = results.details.entry(test.number).or_insert_with(|| {
+        // The directory of a test that has not run may still hold the results of an earlier suite.
+        let has_run = test.outcome != Outcome::Skipped || test.report.is_some();
+        if has_run && test.details.started_at.is_none() {
             let stored = of_verification(test, &store).or_else(|| of_report(test, directory));
-            stored.unwrap_or_default()
-        });
-        details.started_at.get_or_insert_with(|| results.facts.started_at.clone());
+            test.details = stored.unwrap_or_default();
+        }
+        let details = &mut test.details;
+        details.started_at.get_or_insert_with(|| results.started_at.clone());
         details.lacks_files = !store.is_dir();
         for finding in &mut details.findings {
             let report = finding.report.take();

@@ -2,7 +2,7 @@
 
 use harness_config::terminal::inert;
 use harness_config::terminal::output::say_verbatim;
-use reports::suite::SuiteResults;
+use reports::suite::SuiteFacts;
 use std::fs::File;
 use std::io::Read;
 
@@ -12,7 +12,7 @@ fn listens() -> bool {
 }
 
 /// Shows failures and warnings beside the change.
-pub(super) fn annotate(results: &SuiteResults) {
+pub(super) fn annotate(results: &SuiteFacts) {
     if listens() {
         for line in results.annotations() {
             // Only the command at the start of the line is ours.

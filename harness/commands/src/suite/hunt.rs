@@ -87,10 +87,11 @@ pub(super) fn attempt(
     };
     let mut warnings = journal.coded_warnings();
     warnings.note(Reason::KnownFinding, journal.known_lines().chain(known_note));
-    warnings.reasons.extend(journal.reason_codes.keys().filter(|_| verdict == "unknown"));
+    let reasons = journal.reason_codes.keys().copied().filter(|_| verdict == "unknown").collect();
     Some(Attempt {
         verdict: Some(verdict),
         warnings,
+        reasons,
         why: (verdict != "valid").then(|| Vec::from_iter(lines).join("; ")),
         report: directory.strip_prefix(store).ok().map(|it| it.join(PAGE).display().to_string()),
         repeat_command: Some(format!("tribunal {}", shell::command(&repeat))),

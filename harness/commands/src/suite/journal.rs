@@ -8,8 +8,7 @@ use harness_case::cli::SuiteArgs;
 use harness_config::exit::Failure;
 use harness_config::terminal::screen::harmless_sentence;
 use harness_store::{RunDir, origin};
-use reports::Warnings;
-use reports::suite::{Outcome, SuiteFacts, SuiteResults, TestFacts};
+use reports::suite::{Outcome, SuiteFacts, TestFacts};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::Path;
@@ -23,7 +22,7 @@ const REST_FACTOR: u32 = 9;
 /// The results so far. The caller holds the lock of their directory.
 pub(super) struct Journal<'a> {
     directory: &'a Path,
-    results: SuiteResults,
+    results: SuiteFacts,
     /// The images or programs that the finished tests have tested.
     builds: BTreeSet<String>,
     began: Instant,
@@ -40,7 +39,7 @@ impl<'a> Journal<'a> {
             Vec::from_iter(selection.tests.iter().map(|it| facts_of(it, Outcome::Skipped)));
         let mut tests = [&selection.kept[..], &not_run].concat();
         tests.sort_by_key(|test| test.number);
-        let mut results = SuiteResults::from(SuiteFacts {
+        let mut results = SuiteFacts {
             format: artefacts::FORMAT,
             suite: args.file.display().to_string(),
             profile: selection.profile.clone(),
@@ -52,12 +51,8 @@ impl<'a> Journal<'a> {
             version: harness_store::build_id::VERSION.to_owned(),
             origin: origin::known(),
             earlier: Vec::new(),
-        });
+        };
         if let Ok(last) = artefacts::read(&args.out) {
-            for number in selection.kept.iter().map(|test| test.number) {
-                results.warnings.extend(last.warnings.get(&number).map(|it| (number, it.clone())));
-                results.details.extend(last.details.get(&number).map(|it| (number, it.clone())));
-            }
             results.remember(last);
         }
         if deny_warnings {
@@ -70,39 +65,36 @@ impl<'a> Journal<'a> {
         journal.write()?;
         for test in &not_run {
             let _ = fs::remove_dir_all(directory.join(test.directory()));
-            journal.results.details.remove(&test.number);
         }
         journal.write().map(|()| journal)
     }
 
     /// Stores and prints results until their senders are gone. A printed result is on disk.
-    pub(super) fn record_all(&mut self, finished: &Receiver<(TestFacts, Warnings)>) {
+    pub(super) fn record_all(&mut self, finished: &Receiver<TestFacts>) {
         let mut next_update = Instant::now();
         while let Ok(first) = finished.recv() {
             let rest = || next_update.saturating_duration_since(Instant::now());
             let mut batch = vec![first];
             batch.extend(std::iter::from_fn(|| finished.recv_timeout(rest()).ok()));
-            for (test, warnings) in &batch {
-                self.add(test.clone(), warnings.clone());
+            for test in &batch {
+                self.add(test.clone());
             }
             let writing = Instant::now();
             // The tests go on, and `finish` reports an error that has lasted.
             let _ = self.write();
             next_update = Instant::now() + writing.elapsed() * REST_FACTOR;
-            batch.iter().for_each(|(test, _)| print_result(test));
+            batch.iter().for_each(print_result);
         }
     }
 
-    pub(super) fn finish(mut self) -> Result<SuiteResults, Failure> {
+    pub(super) fn finish(mut self) -> Result<SuiteFacts, Failure> {
         self.write().map(|()| self.results)
     }
 
-    fn add(&mut self, test: TestFacts, warnings: Warnings) {
+    fn add(&mut self, test: TestFacts) {
         artefacts::add_runs(self.directory, &test);
         self.note_build(&test);
-        self.results.warnings.insert(test.number, warnings);
-        self.results.details.remove(&test.number);
-        let tests = &mut self.results.facts.tests;
+        let tests = &mut self.results.tests;
         let position = tests.binary_search_by_key(&test.number, |it| it.number);
         tests[position.expect("every selected test is listed from the start")] = test;
     }
@@ -113,7 +105,7 @@ impl<'a> Journal<'a> {
     }
 
     fn write(&mut self) -> Result<(), Failure> {
-        let facts = &mut self.results.facts;
+        let facts = &mut self.results;
         facts.seconds = self.began.elapsed().as_secs_f64();
         facts.origin.retain(|(name, _)| name != origin::BUILD);
         if !self.builds.is_empty() {
@@ -132,8 +124,8 @@ pub(super) fn withdraw_results(directory: &Path) -> Result<(), Failure> {
     }
     let _lock = artefacts::lock(directory)?;
     let last = artefacts::read(directory)?;
-    let mut results = SuiteResults::from(last.facts.clone());
-    mark_as_not_run(&mut results.facts);
+    let mut results = last.clone();
+    mark_as_not_run(&mut results);
     results.remember(last);
     artefacts::write(directory, &mut results)
 }

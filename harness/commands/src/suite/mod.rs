@@ -29,7 +29,6 @@ use harness_config::terminal::shell;
 use harness_run::executor;
 use harness_run::runner::interrupt::Interrupts;
 use journal::Journal;
-use reports::Warnings;
 use reports::suite::{Outcome, TestFacts};
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -68,7 +67,7 @@ pub(super) fn suite(args: &SuiteArgs) -> Result<Ending, Failure> {
     drop(deaf);
     let results = journal.finish()?;
     artefacts::announce(&args.out, &results);
-    match artefacts::ending(&results.facts) {
+    match artefacts::ending(&results) {
         Ok(Ending::Invalid) => Ok(Ending::Invalid),
         _ if interrupts.interrupted() => Ok(Ending::Interrupted),
         ending => ending,
@@ -87,7 +86,7 @@ struct Suite<'a> {
 }
 
 impl Suite<'_> {
-    fn run(&self, finished: &Sender<(TestFacts, Warnings)>) {
+    fn run(&self, finished: &Sender<TestFacts>) {
         // Those that can run side by side come first.
         let mut queues: BTreeMap<Reverse<usize>, Vec<usize>> = BTreeMap::new();
         for (at, test) in self.tests.iter().enumerate() {
@@ -101,13 +100,13 @@ impl Suite<'_> {
                 while let Some(at) = queue.get(next.fetch_add(1, Ordering::Relaxed))
                     && !self.ends()
                 {
-                    let (test, warnings) = self.hold(&self.tests[*at]);
+                    let test = self.run_test(&self.tests[*at]);
                     if self.args.fail_fast
                         && matches!(test.outcome, Outcome::Failed | Outcome::Error)
                     {
                         self.gives_up.store(true, Ordering::Relaxed);
                     }
-                    finished.send((test, warnings)).expect("the journal outlasts the tests");
+                    finished.send(test).expect("the journal outlasts the tests");
                 }
             };
             std::thread::scope(|scope| {
@@ -123,7 +122,7 @@ impl Suite<'_> {
     }
 
     /// Holds the runs of one test, and says how it ended.
-    fn hold(&self, test: &Test) -> (TestFacts, Warnings) {
+    fn run_test(&self, test: &Test) -> TestFacts {
         let began = Instant::now();
         let folder = format!("runs/{:04}", test.number);
         let store = self.args.out.join(&folder);
@@ -158,13 +157,15 @@ impl Suite<'_> {
             repeat_command: attempt.repeat_command.unwrap_or(facts.repeat_command),
             seconds: began.elapsed().as_secs_f64(),
             retried,
+            reasons: attempt.reasons,
+            warnings: attempt.warnings,
             ..facts
         };
         facts.why = facts.reason();
         if self.deny_warnings || self.options[&test.name].spec.deny_warnings {
-            facts.deny(&attempt.warnings);
+            facts.deny_warnings();
         }
-        (facts, attempt.warnings)
+        facts
     }
 }
 
@@ -198,5 +199,8 @@ fn facts_of(test: &Test, outcome: Outcome) -> TestFacts {
         retried: Vec::new(),
         repeat_command: format!("tribunal run {}", words.collect::<Vec<_>>().join(" ")),
         report: None,
+        reasons: Vec::new(),
+        warnings: Default::default(),
+        details: Default::default(),
     }
 }

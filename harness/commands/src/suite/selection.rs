@@ -37,7 +37,7 @@ pub(super) fn chosen(args: &SuiteArgs) -> Result<Selection, Failure> {
         ))
     })?;
     let last = args.rerun_failed.then(|| artefacts::read(&args.out)).transpose()?;
-    let last = last.map(|last| last.facts);
+
     // Whoever repeats a part of a suite means the same part, with the same values.
     let of_last = last.as_ref().map(|last| (last.profile.clone(), last.shard.clone()));
     let (profile, shard) = of_last.unwrap_or_default();
@@ -96,6 +96,9 @@ pub(super) fn mark_as_not_run(facts: &mut SuiteFacts) {
         test.outcome = Outcome::Skipped;
         (test.verdict, test.why, test.report, test.seconds) = (None, None, None, 0.0);
         test.retried.clear();
+        test.reasons.clear();
+        test.warnings = Default::default();
+        test.details = Default::default();
     }
 }
 

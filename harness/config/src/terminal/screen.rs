@@ -15,7 +15,7 @@ use checkers_core::verdict::{
     OrderEvidence, STRONGEST_HELD, Verdict,
 };
 use checkers_transactions::explain::{definition, op_name, plain};
-use reports::{RunFacts, Warnings};
+use reports::{RunFacts, Statement, StatementKind};
 use std::fmt::Write;
 use tabled::builder::Builder;
 use tabled::settings::{Alignment, Modify, Style, object::Columns};
@@ -63,26 +63,24 @@ fn harmless_up_to(text: &str, chars_max: usize) -> String {
 }
 
 /// Warnings, limits and notes, each after an empty line.
-pub fn warnings(warnings: &Warnings) -> String {
+pub fn statements(statements: &[Statement]) -> String {
     let mut lines = String::new();
-    for (position, (label, text)) in warnings.labelled().enumerate() {
-        let _ = writeln!(lines, "\n{}: {text}", label.to_uppercase());
-        // The warnings that are not accepted come first.
-        if position < warnings.warnings.len() {
-            let code = warnings.code_of(text).code();
-            let _ = writeln!(lines, "  to accept this warning: accept-warnings = [\"{code}\"]");
+    for Statement { kind, code, text } in statements {
+        let _ = writeln!(lines, "\n{}: {text}", kind.label().to_uppercase());
+        if *kind == StatementKind::Warning {
+            let _ = writeln!(
+                lines,
+                "  to accept this warning: accept-warnings = [\"{}\"]",
+                code.code()
+            );
         }
     }
     lines
 }
 
 /// The first screen: seed, target, faults, store path, and the exact command to repeat the run.
-pub fn opening(facts: &RunFacts, folder: &str, claim: &str) -> String {
-    // This released signature has no other source for the flag.
-    opening_with(facts, folder, claim, facts.repeat_command.contains(" --claim "))
-}
-
-pub fn opening_with(facts: &RunFacts, folder: &str, claim: &str, is_imposed: bool) -> String {
+/// `is_imposed` says that the user has chosen the claim.
+pub fn opening(facts: &RunFacts, folder: &str, claim: &str, is_imposed: bool) -> String {
     let mut text = String::new();
     let bug = facts.bug.as_ref().map_or(String::new(), |bug| format!(", planted bug {bug}"));
     let faults = Vec::from_iter(facts.faults.iter().map(|name| display_name(name)));
@@ -112,12 +110,6 @@ pub fn opening_with(facts: &RunFacts, folder: &str, claim: &str, is_imposed: boo
     ];
     for (name, value) in rows {
         let _ = writeln!(text, "{name:>9}  {value}");
-    }
-    if let Some(warning) = &facts.environment_warning {
-        let _ = writeln!(text, "\nWARNING: {warning}");
-    }
-    for (_, limit) in facts.options.iter().filter(|(name, _)| name == reports::NOT_TESTED) {
-        let _ = writeln!(text, "\nNOT TESTED: {}", harmless_sentence(limit));
     }
     text
 }

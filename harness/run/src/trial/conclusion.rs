@@ -1,7 +1,7 @@
 //! Stores and prints the verdict of a trial.
 
 use super::record::repeat_command;
-use super::{simulated, summary, tested, warnings};
+use super::{summary, tested, warnings};
 use crate::runner::Recorded;
 use crate::shortcuts::Shortcuts;
 use crate::verdict::describe;
@@ -64,7 +64,7 @@ pub(super) fn store(
             .unwrap_or_else(|why| format!("not generated: {why}")),
     };
     failures.extend(run.write_record(record).err());
-    failures.extend(trace.and_then(|trace| simulated::write_trace(run, trace).err()));
+    failures.extend(trace.and_then(|trace| write_trace(run, trace).err()));
     if shortcuts.defers_report {
         crate::executor::Cost::record_own_time(run);
     }
@@ -111,12 +111,10 @@ pub(super) fn conclude(
     if case.spec.json {
         let mut document = describe::judged(run, record, judged);
         document["damage"] = failures.iter().map(ToString::to_string).collect();
-        document["warnings"] = warnings.warnings.clone().into();
-        document["accepted_warnings"] = warnings.accepted_warnings.clone().into();
-        document["not_tested"] = warnings.not_tested.clone().into();
-        document["notes"] = warnings.notes.clone().into();
-        document["codes"] =
-            serde_json::json!(warnings)["codes"].as_array().cloned().unwrap_or_default().into();
+        let lists = serde_json::json!(warnings);
+        for name in ["warnings", "accepted_warnings", "not_tested", "notes", "codes"] {
+            document[name] = lists[name].as_array().cloned().unwrap_or_default().into();
+        }
         harness_config::terminal::output::say_json(&document);
     } else if ending == Ending::Valid && failures.is_empty() && !preferences::is_verbose() {
         say(&summary::of_valid_run(judged, &recorded.history, paths.describe_syncs(), &report));
@@ -141,4 +139,12 @@ fn write_report(
     let page = Page { run, record, history: &recorded.history, judgements, trace };
     page.write(&path).map_err(|failure| failure.to_string())?;
     Ok(path.display().to_string())
+}
+
+/// Writes a trace for people and for programs.
+fn write_trace(run: &RunDir, trace: &Trace) -> Result<(), Failure> {
+    run.write("trace.txt", reports::trace_text(trace).as_bytes())?;
+    let json = serde_json::to_vec(trace)
+        .map_err(|error| Failure::Internal(format!("trace.json: {error}")))?;
+    run.write("trace.json", &json)
 }

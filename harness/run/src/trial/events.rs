@@ -64,7 +64,7 @@ impl EventsFile {
             events,
             supported_faults: faults.clone().filter(|it| it.1.is_none()).map(|it| it.0).collect(),
             unsupported_faults: faults.filter_map(|(name, why)| Some((name, why?))).collect(),
-            setup_warnings: setup.warnings.clone(),
+            setup_warnings: setup.texts(reports::StatementKind::Warning),
             is_existing_service: outlives_run,
             shared_socket: None,
             // Nodes without links of their own share the ports of their machine.
@@ -89,6 +89,7 @@ pub fn read(run: &RunDir) -> EventsFile {
 pub fn describe_shared_socket(path: &str) -> String {
     format!(
         "the nodes use the socket {path}, which all runs on this machine share: a hunt runs one \
-         case at a time, and no other run of this system may overlap it; move the socket to {{data}}"
+         case at a time, and no other run of this system may overlap it; move the socket to \
+         {{data}}"
     )
 }

@@ -51,7 +51,7 @@ use harness_config::terminal::screen::{self, say};
 use harness_store::{RunDir, RunRecord};
 use kept_data::PendingData;
 use real::RealTrial;
-use reports::{RunFacts, Warnings};
+use reports::Warnings;
 use secret_guard::SecretGuard;
 use std::fs::File;
 use targets_system_file::assertions::Assertions;
@@ -158,13 +158,12 @@ impl Trial<'_> {
         })?;
 
         if !self.case.spec.json {
-            let mut facts = RunFacts { environment_warning: None, ..record.facts.clone() };
-            facts.options.retain(|(name, _)| name != reports::NOT_TESTED);
+            let mut facts = record.facts.clone();
             if !preferences::is_verbose() {
                 facts.faults = summary::abridge_faults(&facts.faults);
             }
             let opening = RunRecord { facts, ..record.clone() }.opening(self.run);
-            say(&(opening + &screen::warnings(&warnings)));
+            say(&(opening + &screen::statements(warnings.all())));
         }
         Ok((record, warnings))
     }
@@ -360,16 +359,16 @@ impl Trial<'_> {
         let is_brief = *verdict == Verdict::Valid && !preferences::is_verbose();
         let shown = if is_brief { summary::without_scheduling_notes(&late) } else { late.clone() };
         if !self.case.spec.json && !shown.is_empty() {
-            say(screen::warnings(&shown).trim_start());
+            say(screen::statements(shown.all()).trim_start());
         }
-        record::add_warnings(&mut record.facts, &late);
         early.append(late);
+        record.facts.statements = early.all().to_vec();
         early
     }
 
     /// Why warnings fail the run, if they do.
     fn deny(&self, warnings: &Warnings) -> Option<String> {
-        (self.case.spec.deny_warnings && !warnings.warnings.is_empty())
+        (self.case.spec.deny_warnings && warnings.has_unaccepted())
             .then(|| "the run has warnings, and --deny-warnings was given".to_owned())
     }
 }

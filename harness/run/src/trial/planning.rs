@@ -1,5 +1,6 @@
 //! Decides which faults a trial injects, and says which it leaves out.
 
+use super::warnings::{by_reason, planned_names};
 use super::{Trial, warnings};
 use checkers_core::reason::Reason;
 use harness_case::backends::{Nodes, Site};
@@ -58,28 +59,4 @@ impl<'a> Trial<'a> {
         let entries: Vec<&Entry> = faults.iter().filter_map(|name| fault(name)).collect();
         Self { case, run, site, warnings: warnings::of_site(site, &entries), faults }
     }
-}
-
-/// The names of those faults that the site does not support, by the reason why not.
-pub(super) fn by_reason<'a>(
-    faults: impl IntoIterator<Item = &'a Entry>,
-    site: &Site,
-) -> Vec<(String, Vec<&'static str>)> {
-    let mut reasons: Vec<(String, Vec<&str>)> = Vec::new();
-    for entry in faults {
-        let Some(reason) = site.why_not(entry) else { continue };
-        match reasons.iter_mut().find(|(known, _)| *known == reason) {
-            Some((_, names)) => names.push(entry.name),
-            None => reasons.push((reason, vec![entry.name])),
-        }
-    }
-    reasons
-}
-
-/// The names of the faults of a plan, each once.
-pub(super) fn planned_names(case: &TestCase) -> Vec<String> {
-    let mut names: Vec<String> = case.plan.iter().map(|planned| planned.fault.clone()).collect();
-    names.sort_unstable();
-    names.dedup();
-    names
 }

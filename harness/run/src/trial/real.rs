@@ -98,7 +98,7 @@ struct Nemesis {
 }
 
 impl RealTrial<'_> {
-    /// Brings the cluster up, carries the run out, and takes the cluster down again. Its data stays.
+    /// Brings the cluster up, carries the run out, and takes the cluster down. Its data stays.
     pub(super) fn execute(
         self,
         tag: &str,
@@ -391,7 +391,7 @@ impl RealTrial<'_> {
         }
     }
 
-    /// Records what the nodes have left behind: their logs, their coverage and their children's ends.
+    /// Records what the nodes have left behind: their logs, coverage and children's ends.
     fn read_output(
         self,
         log_search: LogSearch,

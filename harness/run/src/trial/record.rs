@@ -2,10 +2,8 @@
 
 use super::{Trial, tested};
 use crate::runner::Recorded;
-use checkers_core::reason::Reason;
 use harness_case::TestCase;
 use harness_case::backends::{Nodes, Site};
-use harness_config::checks;
 use harness_config::terminal::shell;
 use harness_store::{FORMAT, RunDir, RunRecord};
 use nemesis::scenario::Scenario;
@@ -17,7 +15,7 @@ impl Trial<'_> {
         let arguments = case.words();
         let repeat = repeat_command(&arguments, self.run, case.origin.as_deref());
         let mut facts = facts(self.case, self.run, self.site, self.faults.clone(), repeat);
-        add_warnings(&mut facts, warnings);
+        facts.statements = warnings.all().to_vec();
         RunRecord {
             format: FORMAT,
             facts,
@@ -67,15 +65,9 @@ fn facts(
         ("rate", format!("{} operations/s", case.rate_per_s())),
         ("node choice", args.ask.clone()),
         ("operation time-out", format!("{} ms", args.op_timeout.as_millis())),
-        (checks::FACT, case.checks().describe()),
     ];
-    let options = case
-        .options
-        .iter()
-        .cloned()
-        .chain(own.into_iter().filter(|it| !case.is_exec() || it.0 == checks::FACT));
+    let options = case.options.iter().cloned().chain(own.into_iter().filter(|_| !case.is_exec()));
     let options = options
-        .chain(case.own_checkers())
         .chain(tested::record_nodes(case, site, run).map(|it| (harness_store::origin::BUILD, it)));
     let options =
         options.map(|(name, value)| (name.to_owned(), value)).chain(harness_store::origin::known());
@@ -86,7 +78,9 @@ fn facts(
         workload: case.workload.name.to_owned(),
         faults,
         environment: site.name.clone(),
-        environment_warning: None,
+        statements: Vec::new(),
+        enforced_checks: Some(case.checks().enforced()),
+        own_checkers: case.own_checkers(),
         simulated: matches!(site.nodes, Nodes::Simulated),
         seed: case.seed.0,
         nodes: args.nodes,
@@ -100,15 +94,4 @@ fn facts(
         check_command: format!("tribunal check {}", shell::path(run.path())),
         options: options.collect(),
     }
-}
-
-/// Puts warnings and limits at the top of the report, and the rest among its settings.
-pub(super) fn add_warnings(facts: &mut RunFacts, warnings: &Warnings) {
-    let coded = warnings.warnings.iter().map(|text| warnings.with_code(text));
-    let lines = Vec::from_iter(facts.environment_warning.take().into_iter().chain(coded));
-    facts.environment_warning = (!lines.is_empty()).then(|| lines.join("\n"));
-    let others = warnings.labelled().skip(warnings.warnings.len());
-    // The report has a section for this one.
-    let others = others.filter(|(_, text)| warnings.code_of(text) != Reason::CrashState);
-    facts.options.extend(others.map(|(label, text)| (label.to_owned(), text.replace('\n', "; "))));
 }

@@ -1,7 +1,7 @@
 //! A trial in the simulated world.
 
 use super::conclusion::{Stored, store};
-use super::record::{add_warnings, note_what_was_recorded};
+use super::record::note_what_was_recorded;
 use super::secret_guard::SecretGuard;
 use super::{Trial, create_history, programs};
 use crate::masking::{self, HistoryMask};
@@ -13,7 +13,6 @@ use crate::runner::simulated::{Inspection, Programs, Simulated, play_with_progra
 use crate::verdict::judge::{self, HistoryVerdict, Spend};
 use crate::verdict::log_search::LogSearch;
 use checkers_core::history::History;
-use checkers_core::history::trace::Trace;
 use checkers_core::verdict::Verdict;
 use harness_case::TestCase;
 use harness_case::backends::{Selection, Site};
@@ -208,7 +207,7 @@ pub fn keep_until(
         markers.as_ref(),
     );
     notes.append(secrets.finish());
-    add_warnings(&mut record.facts, &notes);
+    record.facts.statements.extend_from_slice(notes.all());
     if traced {
         let trace_ns = Some(window(&sentence, &simulated.recorded.history));
         let until_ns = halt.map(|it| it.at.as_nanos() as u64);
@@ -233,12 +232,4 @@ pub(super) fn window(judged: &HistoryVerdict, history: &History) -> (u64, u64) {
     let (from_ns, to_ns) = evidence.unwrap_or((end_ns.saturating_sub(TRACE_WINDOW_NS_MAX), end_ns));
     let to_ns = to_ns + TRACE_MARGIN_NS;
     (from_ns.saturating_sub(TRACE_MARGIN_NS).max(to_ns.saturating_sub(TRACE_WINDOW_NS_MAX)), to_ns)
-}
-
-/// Writes a trace for people and for programs.
-pub(super) fn write_trace(run: &RunDir, trace: &Trace) -> Result<(), Failure> {
-    run.write("trace.txt", reports::trace_text(trace).as_bytes())?;
-    let json = serde_json::to_vec(trace)
-        .map_err(|error| Failure::Internal(format!("trace.json: {error}")))?;
-    run.write("trace.json", &json)
 }

@@ -30,7 +30,9 @@ pub(super) fn abridge_faults(names: &[String]) -> Vec<String> {
 
 pub(super) fn without_scheduling_notes(all: &Warnings) -> Warnings {
     let mut kept = all.clone();
-    kept.notes.retain(|note| !SCHEDULING_NOTES.contains(&all.code_of(note)));
+    kept.retain(|it| {
+        it.kind != reports::StatementKind::Note || !SCHEDULING_NOTES.contains(&it.code)
+    });
     kept
 }
 

@@ -5,7 +5,6 @@
 //! which a suite takes them.
 
 use super::assertions;
-use super::planning::{by_reason, planned_names};
 use crate::runner::Recorded;
 use crate::verdict::checks::SYNCING;
 use crate::verdict::fault_coverage::FaultCoverage;
@@ -498,6 +497,30 @@ pub fn add_ignored_settings(warnings: &mut Warnings, case: &TestCase) {
     let is_unchecked = has_effects && case.is_exec() && spec.attempt.is_none();
     let text = "[effects] is checked only by `run`, `hunt` and `exec --explore`";
     warnings.not_tested(Reason::SettingIgnored, is_unchecked.then(|| text.to_owned()));
+}
+
+/// The names of those faults that the site does not support, by the reason why not.
+pub(super) fn by_reason<'a>(
+    faults: impl IntoIterator<Item = &'a Entry>,
+    site: &Site,
+) -> Vec<(String, Vec<&'static str>)> {
+    let mut reasons: Vec<(String, Vec<&str>)> = Vec::new();
+    for entry in faults {
+        let Some(reason) = site.why_not(entry) else { continue };
+        match reasons.iter_mut().find(|(known, _)| *known == reason) {
+            Some((_, names)) => names.push(entry.name),
+            None => reasons.push((reason, vec![entry.name])),
+        }
+    }
+    reasons
+}
+
+/// The names of the faults of a plan, each once.
+pub(super) fn planned_names(case: &TestCase) -> Vec<String> {
+    let mut names: Vec<String> = case.plan.iter().map(|planned| planned.fault.clone()).collect();
+    names.sort_unstable();
+    names.dedup();
+    names
 }
 
 #[cfg(test)]

@@ -432,10 +432,9 @@ impl Search<'_> {
         journal.position = journal.position.max(position.map_or(0, |position| position + 1));
         journal.count_case(observed, &self.runner.directory);
         self.hunt.strategy.observe(observed, &mut journal.knowledge);
-        for text in &observed.warnings.not_tested {
-            let code = observed.warnings.code_of(text);
-            if LIMITS_OF_ALL_CASES.contains(&code) {
-                journal.add_limit(code, text);
+        for limit in observed.warnings.of_kind(reports::StatementKind::NotTested) {
+            if LIMITS_OF_ALL_CASES.contains(&limit.code) {
+                journal.add_limit(limit.code, &limit.text);
             }
         }
         if let Some(why) = observed
@@ -453,7 +452,8 @@ impl Search<'_> {
             journal.add_limit(Reason::EnvironmentLimit, &events::describe_shared_socket(path));
         }
         for text in &observed.events.setup_warnings {
-            journal.add_warning(observed.warnings.code_of(text), text);
+            let statement = observed.warnings.all().iter().find(|it| it.text == *text);
+            journal.add_warning(statement.map_or(Reason::Other, |it| it.code), text);
         }
         self.add_findings(journal, position.unwrap_or(0), findings);
         if self.policy.saves_each_case() {

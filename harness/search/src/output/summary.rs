@@ -20,6 +20,7 @@ use harness_store::crash_states::UNKNOWN_SYNC_RANGE;
 use harness_store::log_excerpts::log_end;
 use harness_store::write_whole;
 use nemesis::registry::display_name;
+use reports::StatementKind;
 use reports::Warnings;
 use reports::hunt::{EventRow, HuntPage, ReasonRow};
 use serde_json::{Value, json};
@@ -167,7 +168,7 @@ impl Journal {
             (Ending::Unknown, Some(Finding { sentence, words, .. })) => Err(Failure::Internal(
                 format!("{sentence}\nrepeat with: {}", shell::command(words)),
             )),
-            (Ending::Valid, _) if denies_warnings && !self.coded_warnings().warnings.is_empty() => {
+            (Ending::Valid, _) if denies_warnings && self.coded_warnings().has_unaccepted() => {
                 tell("tribunal: the hunt has warnings, and --deny-warnings was given");
                 Ok(Ending::Unknown)
             }
@@ -479,7 +480,8 @@ impl Journal {
 
     /// The findings and warnings, and then the verdict with one line about what was tried.
     fn brief_results(&self, directory: &Path) -> String {
-        let mut text = self.findings_text(directory) + &screen::warnings(&self.coded_warnings());
+        let mut text =
+            self.findings_text(directory) + &screen::statements(self.coded_warnings().all());
         if self.ending() == Ending::Unknown {
             text += &format!("\n{}", self.why_cases_are_unknown());
         }
@@ -541,7 +543,7 @@ impl Journal {
             );
         }
         text.extend(self.knowledge.exploration.as_ref().map(steps_text));
-        text += &screen::warnings(&self.coded_warnings());
+        text += &screen::statements(self.coded_warnings().all());
         text += &format!("\n{}\n  {}\n", self.verdict_line(), self.effort().join("\n  "));
         for (_, totals) in
             self.code_coverage.iter().flat_map(|it| it.sections(self.tally.cases)).take(1)
@@ -586,7 +588,9 @@ impl Journal {
         let absent = Vec::from_iter(self.absent_findings().map(|(it, state)| {
             json!({ "id": it.id, "state": state, "first_seen": it.first, "last_seen": it.last })
         }));
-        let Warnings { warnings, accepted_warnings, not_tested, .. } = self.coded_warnings();
+        let statements = self.coded_warnings();
+        let [warnings, accepted_warnings, not_tested, _] =
+            StatementKind::ALL.map(|it| statements.texts(it));
         json!({
             "accepted_warnings": accepted_warnings, "not_tested": not_tested,
             "earlier_findings": absent, "origin": self.origin, "fault_points": self.fault_points(),
@@ -610,8 +614,9 @@ impl Journal {
         (page.events, page.reasons, page.cases) =
             (self.event_rows(), self.reasons(), self.knowledge.coverage.cases);
         let statements = self.coded_warnings();
-        page.warnings = statements.warnings.iter().map(|it| statements.with_code(it)).collect();
-        page.accepted_warnings = statements.accepted_warnings;
+        page.warnings = statements.unaccepted();
+        page.accepted_warnings = statements.texts(StatementKind::AcceptedWarning);
+        let not_tested = statements.texts(StatementKind::NotTested);
         let report_of = |run: &String| format!("{run}/report.html");
         for listed in &self.known {
             let runs = self.occurrence(listed).into_iter().flat_map(Finding::runs);
@@ -631,9 +636,9 @@ impl Journal {
         (page.scope, page.has_earlier_hunts) =
             (self.scope_sections(POINTS_ON_PAGE_MAX), self.earlier.is_some());
         match page.scope.iter_mut().find(|(heading, _)| heading == NOT_TESTED_HEADING) {
-            Some((_, lines)) => drop(lines.splice(0..0, statements.not_tested)),
-            None if statements.not_tested.is_empty() => {}
-            None => page.scope.push((NOT_TESTED_HEADING.to_owned(), statements.not_tested)),
+            Some((_, lines)) => drop(lines.splice(0..0, not_tested)),
+            None if not_tested.is_empty() => {}
+            None => page.scope.push((NOT_TESTED_HEADING.to_owned(), not_tested)),
         }
         page.scope.extend(self.code_coverage.iter().flat_map(|it| it.sections(self.tally.cases)));
         if let Some(exploration) = &self.knowledge.exploration {

@@ -122,7 +122,7 @@ pub(super) fn of_sequence(
 }
 
 impl Operation {
-    /// Whether the requests of a user's own operation write only to the run's fresh keys, if at all.
+    /// Whether the requests of a user's operation write only to the run's fresh keys, if at all.
     pub fn is_confined(&self, has_fresh_key: bool) -> bool {
         self.sequence().enumerate().all(|(position, it)| {
             let send = &it.request.send;

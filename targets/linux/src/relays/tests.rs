@@ -1,3 +1,5 @@
+//! Which calls make an outsider a relay.
+
 use super::call_log::CallLog;
 use super::{Member, Outsider, Parties};
 use crate::ip_packet::{IpPacket, TCP, UDP};

@@ -1,7 +1,7 @@
 //! Decides whether what a check has found counts against the system. Whatever can excuse a failure
 //! is gathered here, and every result of a run is made from a finding by [`Circumstances::weigh`].
 
-use super::{Finding, Run, WithBudget, data, evidence};
+use super::{Basis, Finding, Run, WithBudget, data, evidence};
 use crate::verdict::records::Doubt;
 use crate::verdict::recovery::interrupted_procedure;
 use checkers::logins::rejection_during;
@@ -20,17 +20,6 @@ const UNFIT_MARKERS: &str = "the check failed, but no marked value was ever read
 /// The reasons of a check that has lacked answers.
 const LACK_OF_ANSWERS: [Reason; 3] =
     [Reason::TooFewOperations, Reason::FinalReadsMissing, Reason::NodeUnresponsive];
-
-/// What a finding rests on, which decides what else could explain it.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Basis {
-    /// What nodes, commands or the harness have recorded.
-    Records,
-    /// What the system has answered to clients.
-    Answers,
-    /// That it has not answered.
-    Outage,
-}
 
 /// The facts of a run that can cause a failure for which the system is not to blame.
 pub(super) struct Circumstances<'a> {

@@ -1,18 +1,17 @@
 //! The checks of what a system answers and stores.
 
-use super::{Basis, Finding, Run, WithBudget, doubt};
+use super::weaker_claims::strongest_that_held;
+use super::{Basis, Finding, Run, WithBudget, doubt, judge_model};
 use crate::verdict::claims::{RunClaims, with_article};
 use crate::verdict::records::ModelResult;
-use checkers::final_state::{FinalState, may_be_lag};
+use checkers::final_state::FinalState;
 use checkers::invariants::DeliveryClaim;
-use checkers::ranges;
 use checkers_core::history::History;
 use checkers_core::history::fault_action::FaultKind;
-use checkers_core::ranges::ATOMIC_SCANS;
 use checkers_core::reason::Reason;
 use checkers_core::service::{Record, verify};
 use checkers_core::verdict::{Judgement, Verdict};
-use workloads::eventual::{EVENTUAL, questions_left};
+use workloads::eventual::EVENTUAL;
 
 /// The figure of `durability` in a run whose writes never had to be on a disk.
 pub(crate) const SYNCING: &str = "syncing";
@@ -31,13 +30,16 @@ pub(super) fn judge_workload(run: &Run<'_>, with_budget: WithBudget<'_>) -> Vec<
     let state = run.final_state.as_ref().filter(|_| run.is_stored && may_lag);
     let backlog = state.and_then(FinalState::describe_backlog);
     let claim = describe_claim(run);
-    let mut results = judge_model(run.history, run.claims, &claim, backlog.as_deref(), with_budget);
+    let results = judge_model(run.history, run.claims, &claim, backlog.as_deref(), with_budget);
     let first_violation =
-        results.iter_mut().find(|it| matches!(it.verdict, Verdict::Invalid { .. }));
-    if let Some(violation) = first_violation.filter(|_| run.is_stored) {
-        violation.strongest_held = super::weaker_claims::strongest_that_held(run, with_budget);
-    }
-    own.chain(results.into_iter().map(|result| (result, run.basis_of_workload()))).collect()
+        results.iter().position(|it| matches!(it.verdict, Verdict::Invalid { .. }));
+    let findings = results.into_iter().enumerate().map(|(position, result)| {
+        let names_weaker_claim = run.is_stored && Some(position) == first_violation;
+        let strongest_held =
+            names_weaker_claim.then(|| strongest_that_held(run, with_budget)).flatten();
+        (Judgement { strongest_held, ..result }, run.basis_of_workload())
+    });
+    own.chain(findings).collect()
 }
 
 fn describe_claim(run: &Run<'_>) -> String {
@@ -49,42 +51,6 @@ fn describe_claim(run: &Run<'_>) -> String {
         Some(sentence) => sentence.replace("{target}", target),
         None => format!("{target} {claims} {} {}", with_article(claim), workload.interface.name()),
     }
-}
-
-/// Needs nothing but the history. `sentence` is the claim in words, and `backlog` says that writes
-/// were still arriving during the final reads.
-pub(crate) fn judge_model(
-    history: &History,
-    claims: &RunClaims<'_>,
-    sentence: &str,
-    backlog: Option<&str>,
-    give_budget: WithBudget<'_>,
-) -> Vec<Judgement> {
-    if claims.workload.has_scans {
-        let has_atomic_scans = claims.settings.option(ATOMIC_SCANS) == Some("true");
-        let claims = &ranges::Claims { sentence, model: claims.claim, has_atomic_scans };
-        return ranges::check(claims, history, give_budget);
-    }
-    let mut questions = (claims.workload.questions)(claims.settings);
-    if claims.claim == EVENTUAL {
-        questions = questions_left(questions);
-    }
-    let judge = |question: &workloads::question::Question| {
-        let found = give_budget(&|budget| question.judge(sentence, claims.claim, history, budget));
-        if !may_be_lag(&found) {
-            return found;
-        }
-        // Without final reads, the last ones may have been stale, and no fault was healed before.
-        let needs_final_reads =
-            [EVENTUAL, "convergence"].contains(&claims.claim) || !question.holds_of_the_whole();
-        let verdict = match (checkers_core::stats::interrupted(history), backlog) {
-            (Some(why), _) if needs_final_reads => Verdict::unknown(Reason::IncompleteRun, why),
-            (_, Some(why)) => Verdict::unknown(Reason::ReplicationLag, why),
-            _ => return found,
-        };
-        Judgement::new(found.checker, found.claim, verdict, found.figures)
-    };
-    questions.iter().map(judge).collect()
 }
 
 pub(super) fn model_program(run: &Run<'_>) -> Option<Finding> {

@@ -5,14 +5,14 @@ mod availability;
 mod circumstances;
 mod data;
 mod evidence;
+mod model;
 mod nodes;
 mod procedures;
-
 mod weaker_claims;
 
 pub(crate) use data::SYNCING;
-pub(super) use data::judge_model;
 pub(super) use evidence::judge_vacuity;
+pub(super) use model::judge_model;
 
 use super::claims::{CheckerInfo, RunClaims};
 use super::fault_coverage::FaultCoverage;
@@ -23,11 +23,22 @@ use checkers_core::check_table::{self, CheckRow, OF_RUNS, OF_WORKLOADS};
 use checkers_core::history::History;
 use checkers_core::reason::Reason;
 use checkers_core::verdict::{Judgement, Verdict};
-use circumstances::{Basis, Circumstances};
+use circumstances::Circumstances;
 use harness_case::TestCase;
 use harness_config::checks::Checks;
 
 use std::collections::BTreeMap;
+
+/// What a finding rests on, which decides what else could explain it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Basis {
+    /// What nodes, commands or the harness have recorded.
+    Records,
+    /// What the system has answered to clients.
+    Answers,
+    /// That it has not answered.
+    Outage,
+}
 
 /// What a check has found, with the kind of evidence that it rests on.
 type Finding = (Judgement, Basis);
