@@ -55,11 +55,6 @@ pub struct Roster {
     /// Whether nodes have no way to talk but the links, as with Maelstrom. A partition then counts
     /// even if they never do.
     pub has_single_channel: bool,
-    /// Whether a random schedule is rearranged so that each value of `--faults` gets a turn. Stored
-    /// simulations replay only if theirs is not.
-    pub fits_every_value: bool,
-    /// Whether `error-responses` takes turns between before and after delivery, instead of drawing.
-    pub alternates_error_responses: bool,
     /// The most nodes that may be stopped or paused at once, by faults or by themselves.
     pub max_down: Option<u8>,
     /// The faults that are commands, each with its default target if it has one.

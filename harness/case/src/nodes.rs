@@ -19,10 +19,8 @@ impl TestCase {
     /// What faults and scenarios can refer to.
     pub fn roster(&self) -> Roster {
         let mut roster = roster(self.description().as_ref(), &self.spec);
-        // Earlier simulations replay only if their calls are not observed.
-        roster.counts_calls = self.system.configuration.is_some()
-            && self.is_service()
-            && !self.predates_service_defaults();
+
+        roster.counts_calls = self.system.configuration.is_some() && self.is_service();
         roster
     }
 
@@ -120,7 +118,7 @@ pub(super) fn roster(config: Option<&SystemConfig>, spec: &CaseSpec) -> Roster {
     let checks = harness_config::checks::Checks::new(&spec.checks, true);
     roster.stops_on_skew = checks.is_ok_and(|it| it.stops_on_skew);
     roster.restarts_crashed = spec.restart_crashed || roster.stops_on_skew;
-    roster.alternates_error_responses = spec.opening;
+
     roster.has_single_channel = file.is_some_and(|file| file.system.speaks.is_some());
     if let Some(SystemFile { system, cluster, .. }) = file {
         roster.monitors.clone_from(&system.monitors);

@@ -224,12 +224,9 @@ impl TestCase {
         self.parse_checks().unwrap_or_default()
     }
 
-    /// Whether a connected majority has to serve. Runs of earlier releases made no such claim.
+    /// Whether a connected majority has to serve.
     pub fn claims_majority(&self) -> bool {
-        let checks = self.checks();
-        let by_default =
-            self.target.system.majority_serves() && checks.enforces(checkers::audit::CHECKER);
-        checks.claims_majority.unwrap_or(by_default)
+        self.checks().claims_majority.unwrap_or_else(|| self.target.system.majority_serves())
     }
 
     fn parse_checks(&self) -> Result<Checks, ChecksError> {
@@ -288,12 +285,10 @@ impl TestCase {
                 (spare.fault, spare.does) = (drawn.fault, drawn.does);
             }
         }
-        // A service is seldom replicated, so each outage stops all of it. Earlier runs
-        // replay with their own plans.
+        // A service is seldom replicated, so each outage stops all of it.
         if self.system.configuration.is_some_and(|it| it.description.is_service())
             && self.spec.fault_interval.is_none()
             && self.missing_claims(|_| false).is_empty()
-            && !self.predates_service_defaults()
             && is_named(DEFAULT_FAULTS)
         {
             nemesis::plan::keep_outages_apart(&mut plan);

@@ -51,8 +51,8 @@ impl TestCase {
 
     /// Those that the run begins with.
     pub fn initial_scenarios(&self) -> Result<Vec<Scenario>, Failure> {
-        let (mut roster, time_ms) = (self.roster(), self.spec.time.as_millis() as u64);
-        roster.fits_every_value = !self.is_simulated();
+        let roster = self.roster();
+        let time_ms = self.spec.time.as_millis() as u64;
         let scheduled =
             schedule(&self.spec.faults, &roster, time_ms, self.plan_options(), self.seed);
         let mut scenarios = scheduled.map_err(Failure::Usage)?;

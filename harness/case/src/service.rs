@@ -98,17 +98,6 @@ impl TestCase {
         self.is_exec() || self.system.configuration.is_some_and(|it| it.description.is_service())
     }
 
-    /// Whether it may be a stored run from before its system was treated as a service. Later runs
-    /// have an audit, and lose replies by default.
-    pub(super) fn predates_service_defaults(&self) -> bool {
-        let was_service = self.is_exec()
-            || self.system.configuration.is_some_and(|it| it.description.has_effects_or_mock());
-        let has_defaults = registry::service_faults(false)
-            .all(|fault| self.spec.faults.iter().any(|it| it == fault.name));
-        !self.checks().enforces(checkers::audit::CHECKER)
-            || self.is_simulated() && !was_service && !has_defaults
-    }
-
     /// Whether a lost reply can make a client or a node send its request again.
     pub fn may_repeat_calls(&self) -> bool {
         self.is_service()

@@ -32,36 +32,12 @@ impl TestCase {
 
     /// The case of a stored run. It needs neither the system's file nor the environment.
     pub fn of_stored(record: &RunRecord, spec: Option<CaseSpec>) -> Result<Self, Failure> {
-        spec.map_or_else(|| Self::of_record(record), |spec| Self::restore(spec, record))
-    }
-
-    /// The same from the command line in the record, which is all that version 0.1.0 stored.
-    pub fn of_record(record: &RunRecord) -> Result<Self, Failure> {
-        let flags = record.arguments.get(2..);
-        let flags = flags.ok_or_else(|| Failure::Usage("run.json has no command line".into()))?;
-        let mut spec = PartialSpec::parse_stored(flags)?.complete();
-        // The checks add reads, with which the replay would differ from the stored history.
-        if record.facts.simulated && record.predates_checks() {
-            spec.checks.push(CheckSetting::Disable("all".into()));
-        } else if record.facts.version == "0.1.0" {
-            spec.checks.push(CheckSetting::Disable("recovery".into()));
-        }
-        Self::restore(spec, record)
-    }
-
-    fn restore(mut spec: CaseSpec, record: &RunRecord) -> Result<Self, Failure> {
+        let spec =
+            spec.ok_or_else(|| Failure::Usage("run.json does not describe a case".into()))?;
         if let Some(missing) = Self::missing_checkers(record) {
             return Err(Failure::Usage(format!(
                 "{missing}: use the program that recorded the run"
             )));
-        }
-        spec.checks.retain(|it| it.switch(harness_config::checks::REMOVED_CHECK).is_none());
-        // The audit adds requests, with which a run of an earlier release would not replay.
-        let audit = checkers::audit::CHECKER;
-        if !record.facts.enforced_checks.iter().flatten().any(|check| check == audit)
-            && Checks::new(&spec.checks, true).is_ok_and(|checks| checks.enforces(audit))
-        {
-            spec.checks.push(CheckSetting::Disable(audit.into()));
         }
         let system = match &record.system {
             None => SystemUnderTest::find(&spec.target)?,

@@ -1,12 +1,12 @@
 //! A stored run as the commands read it: its record, and its history as far as the file is whole.
 
 use checkers_core::history::History;
-use checkers_core::service::Record;
 use checkers_core::stats::stats;
 use checkers_core::verdict::decisive;
 use harness_case::TestCase;
 use harness_config::exit::Failure;
-use harness_run::runner::doubt_about_disks;
+use harness_config::terminal::screen::harmless;
+
 use harness_run::verdict::judge::{HistoryVerdict, Spend, judge_recorded};
 use harness_store::history_file::{self, ReadAs};
 use harness_store::{RunDir, RunRecord};
@@ -30,7 +30,7 @@ pub fn load(run: &RunDir, spend: impl FnOnce(usize) -> Spend) -> Result<StoredRu
     let (record, spec) = run.record_and_case()?;
     let loaded = history_file::load(&run.history()?, ReadAs::default())?;
     let damage = loaded.notes.into_iter().next();
-    let mut history = loaded.reading.history;
+    let history = loaded.reading.history;
     let masked = "it cannot be checked again, because secrets were masked in its history";
     let masked = record.has_masked_values.then(|| masked.to_owned());
     if let Some(missing) = TestCase::missing_checkers(&record).or(masked) {
@@ -40,17 +40,18 @@ pub fn load(run: &RunDir, spend: impl FnOnce(usize) -> Spend) -> Result<StoredRu
         let not_checked = Some(format!("{missing}, so this is the stored verdict"));
         return Ok(StoredRun { record, history, damage, judged, not_checked });
     }
-    // The earliest records do not say how the run was asked for.
-    let case =
-        (!record.arguments.is_empty()).then(|| TestCase::of_stored(&record, spec)).transpose()?;
-    // Earlier releases kept this doubt only beside the history.
-    if let Some(doubt) =
-        case.as_ref().filter(|_| record.predates_probes()).and_then(|it| doubt_about_disks(it, run))
+    if record.keeps_stored_verdict
+        && let Some(judged) = stored_verdict(run, &history)
     {
-        let time_ns = history.events().last().map_or(0, |event| event.time_ns);
-        let event = doubt.to_event(time_ns, &mut history.symbols);
-        history.push(event);
+        let not_checked = Some(format!(
+            "this is the verdict that version {} stored",
+            harmless(&record.facts.version)
+        ));
+        return Ok(StoredRun { record, history, damage, judged, not_checked });
     }
+    // Without a case, only the consistency model is checked.
+    let has_case = spec.is_some() && !record.keeps_stored_verdict;
+    let case = has_case.then(|| TestCase::of_stored(&record, spec)).transpose()?;
     let (judged, _) =
         judge_recorded(case.as_ref(), &record, &history, spend(history.len()), &|| false)?;
     // Closures have no identity, so only its result shows that a checker is another one.

@@ -23,14 +23,17 @@ fn a_toy_backend_runs_a_test_and_its_record_names_it() {
     let run = |more: &str| tribunal(&format!("run raft --on toy:no-floppy {flags} {more}"));
     assert_eq!(run("--faults kill-one,power-all --allow-missing-faults"), ExitCode::SUCCESS);
 
-    let record = RunDir::find(store.path(), "latest").unwrap().record().unwrap();
+    let (record, spec) = RunDir::find(store.path(), "latest").unwrap().record_and_case().unwrap();
     assert_eq!(record.facts.environment, "toy (for tests)");
     assert_eq!(record.facts.faults, ["kill-one"]);
     assert_eq!(
         record.facts.statements[0].with_code(),
         "disk: no-floppy\nnot injected for that reason: power-all [unsupported]"
     );
-    assert_eq!(TestCase::of_record(&record).unwrap().environment.to_string(), "toy:no-floppy");
+    assert_eq!(
+        TestCase::of_stored(&record, spec).unwrap().environment.to_string(),
+        "toy:no-floppy"
+    );
     assert!(record.facts.repeat_command.contains("--on toy:no-floppy"));
 
     assert_eq!(tribunal("doctor --on toy"), ExitCode::SUCCESS);

@@ -201,9 +201,8 @@ fn given_settings(args: &HuntArgs) -> Result<PartialSpec, Failure> {
         ..PartialSpec::default()
     };
     let more = PartialSpec::parse(&args.run_flags)?;
-    // Version 0.1.0 accepted a seed and a length on both sides, and took the first.
-    let may_repeat = ["options", "seed", "time"];
-    match own.names().into_iter().find(|it| more.names().contains(it) && !may_repeat.contains(it)) {
+    // `--set` adds up.
+    match own.names().into_iter().find(|it| more.names().contains(it) && *it != "options") {
         Some(name) => Err(Failure::Usage(format!("--{name} is given both before and after --"))),
         None => {
             let mut given = own.with_varied_settings().over(more);

@@ -4,7 +4,6 @@
 //! processes only the schedule of operations and faults is the same; how they interleave is up to
 //! the machine.
 
-use checkers_core::history::notes::is_same_fault_step;
 use checkers_core::service::Record as _;
 use harness_case::TestCase;
 use harness_case::backends::Selection;
@@ -187,11 +186,12 @@ fn same_again(
         })
     };
     let version = harness_store::build_id::VERSION;
-    // A halted replay has the closing record earlier, and earlier releases wrote none.
+    // A halted replay has the closing record earlier.
     let [mut left, mut right] = [open(&one)?, open(&other)?].map(|file| {
         file.split(b'\n').filter(|line| !line.as_deref().is_ok_and(is_closing_record)).peekable()
     });
-    let (mut line, mut same) = (1_u64, format!("history.jsonl is identical to that of {name}"));
+    let same = format!("history.jsonl is identical to that of {name}");
+    let mut line = 1_u64;
     let failed = |error| Failure::Usage(format!("the histories cannot be compared: {error}"));
     loop {
         match (left.next().transpose().map_err(failed)?, right.next().transpose().map_err(failed)?)
@@ -201,14 +201,6 @@ fn same_again(
                 return Ok(format!("until it stopped, {same}"));
             }
             (Some(a), Some(b)) if a == b => {}
-            (Some(a), Some(b)) if old.facts.version != version && is_same_fault_step(&a, &b) => {
-                same = format!(
-                    "history.jsonl is identical to that of {name}, but for the wording of faults"
-                );
-            }
-            (Some(a), Some(_)) if old.facts.version != version && is_end_of_run(&a) => {
-                return Ok(format!("{same}; only the probes at its end differ"));
-            }
             (a, Some(b)) if left.peek().is_none() && b.starts_with(a.as_deref().unwrap_or(&[])) => {
                 return Ok(format!(
                     "history.jsonl of {name} is truncated at line {line}; it is identical up to \
@@ -232,11 +224,6 @@ fn same_again(
 fn is_closing_record(line: &[u8]) -> bool {
     let field = format!(r#""f":"{}""#, EvidenceComplete::NAME);
     str::from_utf8(line).is_ok_and(|it| it.contains(&field))
-}
-
-fn is_end_of_run(line: &[u8]) -> bool {
-    serde_json::from_slice::<serde_json::Value>(line)
-        .is_ok_and(|it| it["f"] == "probes" || it["f"] == "phase" && it["value"] == "done")
 }
 
 /// The case of a stored run, or of a hunt's seed.
@@ -276,7 +263,7 @@ fn find(args: &ReplayArgs) -> Result<Original, Failure> {
 /// recorded.
 pub(super) fn stored(run: &RunDir) -> Result<(RunRecord, TestCase), Failure> {
     let (mut record, spec) = run.record_and_case()?;
-    if record.arguments.is_empty() {
+    if spec.is_none() {
         return Err(Failure::Usage(format!(
             "{} was recorded by an earlier version, which did not store the data needed for a \
              replay\nrepeat it with: {}",

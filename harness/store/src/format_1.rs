@@ -2,6 +2,8 @@
 //! warnings in one text, and the checks, limits and notes among the options.
 
 use checkers_core::reason::Reason;
+use harness_config::checks::REMOVED_CHECK;
+use harness_config::{CaseSpec, PartialSpec};
 use reports::{Statement, StatementKind};
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -9,6 +11,12 @@ use serde_json::{Value, json};
 /// Leaves what is malformed to the reader of the current format, which names the field.
 pub(crate) fn upgrade_record(record: &mut Value) {
     record["format"] = crate::FORMAT.into();
+    upgrade_case(record);
+    // The current checks need probes and doubts, which releases before 0.3.0 did not record.
+    let version = record["facts"]["version"].as_str().unwrap_or_default();
+    if ["0.1.", "0.2."].iter().any(|release| version.starts_with(release)) {
+        record["keeps_stored_verdict"] = true.into();
+    }
     let Some(facts) = record["facts"].as_object_mut() else { return };
     let Some(Ok(mut options)) = facts.get("options").map(Vec::<(String, String)>::deserialize)
     else {
@@ -30,6 +38,18 @@ pub(crate) fn upgrade_record(record: &mut Value) {
         facts.insert(field.into(), json!(names));
     }
     facts.insert("options".into(), json!(options));
+}
+
+/// Release 0.1.0 stored a case only as its command line, and its earliest builds not even that.
+fn upgrade_case(record: &mut Value) {
+    let of_arguments = || {
+        let arguments = Vec::<String>::deserialize(&record["arguments"]).ok()?;
+        Some(PartialSpec::parse_stored(arguments.get(2..)?).ok()?.complete())
+    };
+    if let Some(mut case) = CaseSpec::deserialize(&record["case"]).ok().or_else(of_arguments) {
+        case.checks.retain(|setting| setting.switch(REMOVED_CHECK).is_none());
+        record["case"] = json!(case);
+    }
 }
 
 /// A warning may have several lines. The last ends with its code, unless it is older than codes.

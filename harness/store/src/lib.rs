@@ -86,6 +86,9 @@ pub struct RunRecord {
     /// Whether the stored history has masks in place of values that the checks have seen.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub has_masked_values: bool,
+    /// Whether its history lacks records that the current checks need.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub keeps_stored_verdict: bool,
     /// The verdict in a word, once there is one.
     pub verdict: Option<String>,
     /// The exit code, once the run has ended.
@@ -108,16 +111,6 @@ impl RunRecord {
         lines.fold(self.opening(run), |text, (label, line)| {
             format!("{text}\n{label}: {}\n", harmless_sentence(&line.replace('\n', "; ")))
         })
-    }
-
-    /// Whether a release made it that recorded neither probes nor doubts.
-    pub fn predates_probes(&self) -> bool {
-        ["0.1.", "0.2."].iter().any(|release| self.facts.version.starts_with(release))
-    }
-
-    /// Whether a release made it that checked only the consistency model. It keeps its verdict.
-    pub fn predates_checks(&self) -> bool {
-        self.facts.enforced_checks.is_none()
     }
 }
 
@@ -287,7 +280,7 @@ impl RunDir {
         Ok(self.record_and_case()?.0)
     }
 
-    /// The same with the settings of its case, which version 0.1.0 did not store.
+    /// The same with the settings of its case, if they were stored.
     pub fn record_and_case(&self) -> Result<(RunRecord, Option<CaseSpec>), Failure> {
         let path = self.file("run.json");
         let text = fs::read_to_string(&path).map_err(|error| {

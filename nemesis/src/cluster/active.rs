@@ -7,9 +7,7 @@ use targets_core::environment::{MemberChange, Reason};
 use targets_core::links::NodeId;
 
 /// A fault from its request until it is healed. `cluster[id]` is its entry in the list.
-///
-/// The supertraits are those of the released engine.
-pub(crate) trait ActiveFault: Send + Sync {
+pub(crate) trait ActiveFault: Send {
     /// Announces the fault with `seen`, writes its undo to the ledger, and begins it.
     fn apply(&mut self, cluster: &mut Cluster, id: u32, seen: Value) -> Result<(), Skip>;
 
@@ -98,7 +96,7 @@ pub(crate) enum Stage {
     Failed,
 }
 
-/// When a fault is observed within a poll. Stored runs replay only in this order.
+/// When a fault is observed within a poll.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Turn {
     Revival,

@@ -2,7 +2,6 @@
 
 use super::Engine;
 use crate::cluster::Cluster;
-use parking_lot::Mutex;
 use std::sync::mpsc::{Receiver, TryRecvError};
 use targets_core::environment::Environment;
 use targets_core::inspection::{CommandResult, Evaluation, Query};
@@ -11,8 +10,7 @@ use targets_core::links::NodeId;
 #[derive(Debug)]
 pub(super) struct Running {
     since_ns: u64,
-    /// The mutex keeps the released engine `Sync`.
-    results: Mutex<Receiver<Vec<CommandResult>>>,
+    results: Receiver<Vec<CommandResult>>,
 }
 
 impl<E: Environment> Engine<E> {
@@ -28,16 +26,13 @@ pub(super) fn begin_assertion(
     nodes: Option<Vec<NodeId>>,
 ) -> Result<Running, String> {
     let results = cluster.runner.as_ref().and_then(|it| it.query(Query::Invariant { name, nodes }));
-    Ok(Running {
-        since_ns: cluster.now_ns,
-        results: results.ok_or("commands cannot run here")?.into(),
-    })
+    Ok(Running { since_ns: cluster.now_ns, results: results.ok_or("commands cannot run here")? })
 }
 
 impl Running {
     /// Records its result, if it has one.
     pub(super) fn finish_assertion(&mut self, cluster: &mut Cluster, step: &str) -> bool {
-        let results = match self.results.get_mut().try_recv() {
+        let results = match self.results.try_recv() {
             Err(TryRecvError::Empty) => return false,
             results => results.unwrap_or_default(),
         };

@@ -8,7 +8,6 @@ use crate::cluster::{
     ActiveFault, Cluster, Effect, NodeState, Skip, Stage, Step, Turn, action_on, step_evidence,
 };
 use crate::ledger::{Undo, UndoCommand};
-use parking_lot::Mutex;
 use serde_json::Value;
 use std::sync::mpsc::{Receiver, TryRecvError};
 use targets_core::environment::FaultKind;
@@ -22,8 +21,7 @@ const RETRY_MS: u64 = 1000;
 /// the quorum.
 pub(crate) const STEP_WAITS_MS: u64 = 10_000;
 
-/// The mutex keeps the released engine `Sync`.
-pub(crate) type CommandResult = Mutex<Receiver<Result<String, String>>>;
+pub(crate) type CommandResult = Receiver<Result<String, String>>;
 
 pub(crate) struct Command {
     node: NodeId,
@@ -145,7 +143,7 @@ impl ActiveFault for Command {
 }
 
 pub(crate) fn poll(result: &CommandResult) -> Option<Result<String, String>> {
-    match result.lock().try_recv() {
+    match result.try_recv() {
         Ok(result) => Some(result),
         Err(TryRecvError::Empty) => None,
         Err(TryRecvError::Disconnected) => Some(Err("its thread has died".to_owned())),

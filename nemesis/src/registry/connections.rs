@@ -89,16 +89,15 @@ pub(crate) struct Connections {
 }
 
 impl Connections {
-    fn takes_turns(&self, cluster: &Cluster) -> bool {
-        cluster.roster.alternates_error_responses
-            && self.fault.effect.is_error_response()
-            && matches!(self.fault.replies, Replies::EachKind(_))
+    /// Errors come before and after delivery in turns, so that a short run has both.
+    fn takes_turns(&self) -> bool {
+        self.fault.effect.is_error_response() && matches!(self.fault.replies, Replies::EachKind(_))
     }
 }
 
 impl ActiveFault for Connections {
     fn apply(&mut self, cluster: &mut Cluster, id: u32, seen: Value) -> Result<(), Skip> {
-        if self.takes_turns(cluster) {
+        if self.takes_turns() {
             self.fault.effect = match cluster.has_rejected_request {
                 true => ConnectionEffect::ReplaceReply,
                 false => ConnectionEffect::RejectRequest,
@@ -129,7 +128,7 @@ impl ActiveFault for Connections {
     fn undo(&mut self, cluster: &mut Cluster, id: u32) -> Result<Option<Observation>, Skip> {
         // A turn is used up only by a fault that has hit a call.
         let has_hit = cluster.environment.interception_state(id).first_caller.is_some();
-        if self.takes_turns(cluster) && has_hit {
+        if self.takes_turns() && has_hit {
             cluster.has_rejected_request = self.fault.effect == ConnectionEffect::RejectRequest;
         }
         let reads_http = self.fault.effect.is_error_response();

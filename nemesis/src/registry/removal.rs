@@ -249,10 +249,7 @@ impl Removal {
         (self.command, self.retry_ms) = (None, cluster.now_ms + RETRY_MS);
         cluster[self.id].effects.retain(|it| !matches!(it, Effect::Retrying { .. }));
         let Err(why) = result else { return Some(Ok(())) };
-        // Stored simulations have clusters of a fixed size, and replay only without a pause.
-        if cluster.is_resizable() {
-            cluster[self.id].effects.push(Effect::Retrying { since_ms: self.since_ms });
-        }
+        cluster[self.id].effects.push(Effect::Retrying { since_ms: self.since_ms });
         cluster.membership.unsettled_since_ms = Some(cluster.now_ms);
         let is_last =
             self.phase == Phase::Reverting || self.attempt_ms >= cluster.give_up_ms(self.since_ms);
@@ -313,7 +310,7 @@ impl Removal {
     fn prepare_first_start(&self, cluster: &mut Cluster) -> Result<(), EnvironmentError> {
         let Self { id, node, .. } = *self;
         cluster.environment.mark_rejoined(node)?;
-        if cluster.records_settings() && !cluster.keeps_data_to_migrate(node) {
+        if !cluster.keeps_data_to_migrate(node) {
             for change in cluster.settings.changes_to_join(node) {
                 let mut action = action_on(FaultKind::Other, &[node]);
                 action.setting = Some(cluster.settings.describe(change));

@@ -60,13 +60,6 @@ struct Shutdown {
 }
 
 impl Cluster<'_> {
-    /// Stored simulations of a role's `upgrade` have to replay event for event.
-    pub(super) fn records_settings(&self) -> bool {
-        self.environment.is_in_real_time()
-            || !self.roster.settings.is_empty()
-            || self.is_resizable()
-    }
-
     /// Only then is an offline upgrade safe: a system need not support one after a crash.
     pub(crate) fn is_stopped_gracefully(&self, node: NodeId) -> bool {
         let NodeState::Dead { by: Some(id) } = self.state(node) else {
@@ -88,9 +81,7 @@ impl ActiveFault for Shutdown {
             (*fault == UPGRADE).then(|| settings.check(settings.resolve(node, &self.argument)?));
         let mut action = action_on(FaultKind::Other, &[node]);
         (action.stops_nodes, action.is_gradual) = (true, true);
-        if cluster.records_settings() {
-            action.setting = change.iter().flatten().next().map(|it| settings.describe(*it));
-        }
+        action.setting = change.iter().flatten().next().map(|it| settings.describe(*it));
         cluster.announce(id, &text, &action, step_evidence(&text, seen));
         self.change = change.transpose().map_err(|it| Skip::without_reason(it.to_string()))?;
         if self.change.is_some() && cluster.is_stopped_gracefully(node) {

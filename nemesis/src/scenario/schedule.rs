@@ -67,8 +67,7 @@ pub fn schedule(
     }
     let draw = |(group, (class, mut faults)): (String, (Class, Vec<(String, Step)>))| {
         let mut stream = seed.stream(&format!("scenario {group}"));
-        // Stored simulations of a role's `upgrade` replay only with a single step.
-        if group == UPGRADE.name && (roster.fits_every_value || !roster.settings.is_empty()) {
+        if group == UPGRADE.name {
             let mut requested = selection.requested().iter().filter_map(|it| it.split('@').next());
             let changes_members = requested.any(|name| {
                 registry::members(name).any(|it| it.feature == Some(Feature::Membership))
@@ -84,13 +83,8 @@ pub fn schedule(
         // A node is upgraded only once, so the upgrade has to finish.
         let is_upgrade =
             actions().any(|it| it.uses(Feature::Upgrade) || roster.is_migration(it.name()));
-        let is_damage = actions().any(|it| it.is(FaultType::damages_files));
         stream.shuffle(&mut faults);
-        let required = if roster.fits_every_value || is_damage {
-            put_each_value_first(&mut faults)
-        } else {
-            0
-        };
+        let required = put_each_value_first(&mut faults);
         if windows.len() < required {
             windows = split_evenly(&windows, required as u64);
         }

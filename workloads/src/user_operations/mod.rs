@@ -266,10 +266,7 @@ impl UserOperations {
     /// The final operations of a key, or those without keys. Their unique numbers are above those
     /// of any run.
     pub(crate) fn finals(&mut self, key: Option<i64>, stream: &mut Stream) -> Vec<Op> {
-        // Stored simulations, which have neither keys nor saved values, replay with these numbers.
-        let may_be_stored = self.all.iter().all(|(_, it)| !it.keyed && !it.saves_parts());
-        let first = if may_be_stored { 1 << 40 } else { UNIQUE_IN_FINALS };
-        self.last_unique = self.last_unique.max(first);
+        self.last_unique = self.last_unique.max(UNIQUE_IN_FINALS);
         let is_wanted = |it: &UserOperation| it.is_final && it.keyed == key.is_some();
         let positions =
             Vec::from_iter((0..self.all.len()).filter(|at| is_wanted(&self.all[*at].1)));

@@ -219,43 +219,9 @@ pub fn text_note(
     }
 }
 
-/// Whether two lines of `history.jsonl` record the same step of a fault. Versions differ in how
-/// they describe one: in its text, its action and its reason.
-pub fn is_same_fault_step(one: &[u8], other: &[u8]) -> bool {
-    let essence = |line| {
-        let mut event: serde_json::Value = serde_json::from_slice(line).ok()?;
-        let is_fault = event["process"] == "nemesis" && event["f"] == "fault";
-        let note = event.get_mut("value").filter(|_| is_fault)?.as_object_mut()?;
-        note.remove("text");
-        let seen = note.get_mut("seen")?;
-        if let Some(fields) = seen.as_object_mut() {
-            fields.retain(|key, _| key != FaultAction::KEY && key != "reason");
-            if fields.is_empty() {
-                seen.take();
-            }
-        }
-        Some(event)
-    };
-    essence(one).is_some_and(|one| Some(one) == essence(other))
-}
-
 #[cfg(test)]
 mod tests {
     use super::{Event, FaultNote, FaultStep, History, Note, Value};
-
-    #[test]
-    fn only_the_description_of_a_fault_may_differ_between_versions() {
-        let old = r#"{"time":5,"process":"nemesis","f":"fault","value":{"text":"a","seen":null}}"#;
-        for (part, replacement, is_same) in [
-            (r#""a""#, r#""b""#, true),
-            ("null", r#"{"reason":"max-down","fault_action":{}}"#, true),
-            ("null", r#"{"left_out":true}"#, false),
-            ("5", "6", false),
-        ] {
-            let new = old.replace(part, replacement);
-            assert_eq!(super::is_same_fault_step(old.as_bytes(), new.as_bytes()), is_same, "{new}");
-        }
-    }
 
     #[test]
     fn a_fault_is_read_back_and_a_repeated_field_counts_as_its_last_value() {

@@ -220,7 +220,7 @@ fn describe_inconclusive(file: &CrashStatesFile) -> Option<String> {
 }
 
 /// Why the power failures of a run have tested too little for it to pass.
-pub fn doubt(case: &TestCase, run: &RunDir) -> Option<Doubt> {
+pub(crate) fn doubt(case: &TestCase, run: &RunDir) -> Option<Doubt> {
     doubt_about(&CrashStatesFile::read(run)?, case.spec.crash_states.is_some())
 }
 

@@ -41,7 +41,7 @@ pub(super) struct EveryNode {
     read_back: Option<ReadBack>,
     pause_ns: u64,
     late_rounds: u32,
-    /// Stored simulations replay only without that round.
+    /// A loss is confirmed by one more round, but only once.
     may_confirm_loss: bool,
 }
 
@@ -58,7 +58,7 @@ impl EveryNode {
             read_back: None,
             pause_ns: 0,
             late_rounds: 0,
-            may_confirm_loss: !case.is_simulated(),
+            may_confirm_loss: true,
         }
     }
 

@@ -55,7 +55,6 @@ mod test_command;
 mod test_turns;
 mod views;
 
-pub use disks::doubt as doubt_about_disks;
 pub use real::{RealRun, event_loop};
 
 use checkers_core::history::History;

@@ -140,8 +140,8 @@ impl<D: PhaseDriver> Run<'_, D> {
         self.driver.operate().await;
         self.read_every_node(&mut rounds, Phase::FinalReads).await;
         // Recovery is only checked once every fault has ended, so a slow node must not keep one
-        // open. Simulated runs of earlier releases have to replay unchanged.
-        if !self.case.is_simulated() && have_slow_nodes_returned(self.history()) {
+        // open.
+        if have_slow_nodes_returned(self.history()) {
             self.driver.heal().await;
         }
         if let Some(views) = self.views.take() {

@@ -31,8 +31,7 @@ struct Open {
 pub(super) struct Retries {
     limits: BTreeMap<&'static str, u8>,
     nodes: u8,
-    /// Simulated runs of earlier releases replay only without pauses.
-    retries_at_once: bool,
+
     open: BTreeMap<ThreadId, Open>,
 }
 
@@ -42,9 +41,7 @@ impl Retries {
         if limits.is_empty() {
             return Self::default();
         }
-        let retries_at_once =
-            case.is_simulated() && !case.checks().enforces(checkers::audit::CHECKER);
-        Self { limits, nodes: case.client_nodes(), retries_at_once, open: BTreeMap::new() }
+        Self { limits, nodes: case.client_nodes(), open: BTreeMap::new() }
     }
 
     /// To be called right before the invocation is recorded.
@@ -87,8 +84,7 @@ impl Retries {
             .as_deref()
             .and_then(|it| ClientError::parse(it).retry_after())
             .unwrap_or_default();
-        let pause =
-            if self.retries_at_once { Duration::ZERO } else { backoff.min(PAUSE_MAX).max(asked) };
+        let pause = backoff.min(PAUSE_MAX).max(asked);
         recorder.record(now_ns, &attempt);
         // Even if this attempt was refused, an earlier one may have taken effect.
         *outcome = Outcome::Info(error?.into());

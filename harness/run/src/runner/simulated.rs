@@ -206,14 +206,14 @@ fn simulate(
         wake_ms: engine.wake_ms(),
         engine,
         main_ns: u64::MAX,
-        has_baseline: case.checks().enforces(checkers::audit::CHECKER),
+
         scheduler,
         recorder: recorder.watched(match is_program {
             true => Watch::with_crashes(case, &case.plan),
             false => Watch::for_case(case),
         }),
         until_ns: u64::MAX,
-        crash_logs: args.restart_crashed.then(Default::default),
+        crash_logs: node_logs::CrashLogs::default(),
         idle_rate: args.idle_rate,
         leader: None,
         start_ns,
@@ -312,7 +312,7 @@ struct Stage<'a> {
     start_ns: u64,
     /// The run's time when the main phase began, by which faults are planned.
     main_ns: u64,
-    has_baseline: bool,
+
     /// By thread: what it is doing, and whom it asked first.
     running: Vec<Option<(Op, NodeId)>>,
     retries: Retries,
@@ -325,7 +325,7 @@ struct Stage<'a> {
     healed: bool,
     /// The run's time at which everything stops as it is.
     until_ns: u64,
-    crash_logs: Option<node_logs::CrashLogs>,
+    crash_logs: node_logs::CrashLogs,
     idle_rate: Option<u32>,
     /// The leader of programs, which is confirmed with every probe, and its term.
     leader: Option<(NodeId, u64)>,
@@ -413,8 +413,7 @@ impl PhaseDriver for Stage<'_> {
         // A fault that could not be undone at its end has one more chance now.
         self.healed = true;
         self.branches.end_steps(&mut self.engine);
-        // Runs of earlier releases replay with their own wording.
-        if self.has_baseline && self.scheduler.is_stopped() {
+        if self.scheduler.is_stopped() {
             self.engine.note_stop();
         }
         self.engine.begin_heal();
@@ -529,7 +528,7 @@ impl Stage<'_> {
         match self.engine.environment_mut().advance(world_ns) {
             Advanced::Completed(completion) => self.complete(completion),
             // A poll would take the first step of a scenario.
-            Advanced::News if self.has_baseline && self.main_ns == u64::MAX => {
+            Advanced::News if self.main_ns == u64::MAX => {
                 let news = self.engine.environment_mut().news();
                 self.engine.hear(news);
             }
@@ -581,10 +580,7 @@ impl Stage<'_> {
                     continue;
                 }
                 (Happened::Died { node, how }, Some(servers)) => {
-                    let lines = match &mut self.crash_logs {
-                        Some(logs) => logs.read_text(servers.log(*node), *node),
-                        None => node_logs::last_lines_of(servers.log(*node)),
-                    };
+                    let lines = self.crash_logs.read_text(servers.log(*node), *node);
                     how.extend(lines.iter().flat_map(|line| ["\n", line]));
                 }
                 _ => {}

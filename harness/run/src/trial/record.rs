@@ -27,6 +27,7 @@ impl Trial<'_> {
             system: case.target.system.is_a_program().then(|| case.config.clone()),
             final_reads: false,
             has_masked_values: false,
+            keeps_stored_verdict: false,
             verdict: None,
             exit_code: None,
         }

@@ -274,8 +274,7 @@ pub fn judge_recorded(
         settings: &settings,
     };
     let faults = case.map(|case| {
-        // The records of hunted and shrunk cases list only their planned faults. Runs of version
-        // 0.1.0 keep their verdicts.
+        // The records of hunted and shrunk cases list only their planned faults.
         let (facts, mut unplanned) = (
             &record.facts,
             fault_coverage::unplanned(&case.spec.faults, &case.faults, &record.plan),
@@ -284,17 +283,15 @@ pub fn judge_recorded(
         let targeted = super::injected::by_target(case, history).into_iter();
         let untried = targeted.filter(|(_, ids)| ids.is_empty()).map(|(value, _)| value);
         let unplanned = unplanned.iter().map(|it| it.name.to_owned()).chain(untried);
-        let unplanned = Vec::from_iter(unplanned.filter(|_| facts.version != "0.1.0"));
+        let unplanned = Vec::from_iter(unplanned);
         FaultCoverage::of(&case.spec.faults, &unplanned, &record.plan, history)
             .for_case(case, history)
     });
-    let checks =
-        case.filter(|_| !record.predates_checks()).map_or_else(Checks::none, TestCase::checks);
+    let checks = case.map_or_else(Checks::none, TestCase::checks);
     let mut run = Run::new(history, &claims, case, checks);
     (run.faults, run.is_stored) = (faults, true);
-    let is_current = !record.predates_probes();
-    run.defects
-        .extend(case.into_iter().flat_map(|it| super::records::defects(it, history, is_current)));
+
+    run.defects.extend(case.into_iter().flat_map(|it| super::records::defects(it, history)));
     let results = run.judge(&|check| judge_within(spend, &cancelled, check));
     Ok((merged(results, stats::stats(history)), run.faults.unwrap_or_default()))
 }

@@ -13,7 +13,7 @@ use targets_linux::cluster::without_stamp;
 /// So much of the end of a log is searched for the cause of a crash.
 const TAIL_BYTES: u64 = 16 << 20;
 
-/// The same for a log in memory. Stored simulations replay only with this size.
+/// The same for a log in memory.
 const TEXT_TAIL_BYTES: usize = 256 << 10;
 
 /// So many of its last lines are quoted.
@@ -42,9 +42,9 @@ pub(crate) fn last_lines(nodes: &Path, node: NodeId) -> Vec<String> {
     CrashLogs::default().read(nodes, node)
 }
 
-/// The same of a log in memory. Stored simulations replay only with exactly these lines.
+/// The same of a log in memory.
 pub(crate) fn last_lines_of(log: &str) -> Vec<String> {
-    excerpt(tail_of(log, 0), false)
+    excerpt(tail_of(log, 0))
 }
 
 /// Quotes only what a node has logged since its previous crash, whose message would otherwise be
@@ -62,13 +62,13 @@ impl CrashLogs {
         logs_of(nodes, node)
             .into_iter()
             .filter_map(read)
-            .flat_map(|tail| excerpt(&abbreviate_directory(&tail, nodes), true))
+            .flat_map(|tail| excerpt(&abbreviate_directory(&tail, nodes)))
             .collect()
     }
 
     pub(crate) fn read_text(&mut self, log: &str, node: NodeId) -> Vec<String> {
         let start = self.text_ends.insert(node, log.len()).filter(|end| *end <= log.len());
-        excerpt(tail_of(log, start.unwrap_or(0)), true)
+        excerpt(tail_of(log, start.unwrap_or(0)))
     }
 }
 
@@ -99,11 +99,11 @@ fn read_tail(log: &Path, position: &mut u64) -> io::Result<String> {
     Ok(String::from_utf8_lossy(&bytes).into_owned())
 }
 
-/// With `is_thorough`, a message may also end in a parenthesis, or continue on the next line.
-fn excerpt(tail: &str, is_thorough: bool) -> Vec<String> {
+/// A fatal message may end in a parenthesis, or continue on the next line.
+fn excerpt(tail: &str) -> Vec<String> {
     let lines = tail.lines().map(|line| &line[line.len() - without_stamp(line.as_bytes()).len()..]);
     let mut lines: Vec<&str> = lines.filter(|line| !line.trim().is_empty()).collect();
-    if is_thorough && let Some(start) = start_of_final_usage(&lines) {
+    if let Some(start) = start_of_final_usage(&lines) {
         lines.truncate(start);
     }
     let (earlier, last) = lines.split_at(lines.len().saturating_sub(TAIL_LINES));
@@ -123,15 +123,15 @@ fn excerpt(tail: &str, is_thorough: bool) -> Vec<String> {
     // Frames of a stack trace are indented or end in an argument list, and may say `panic` too.
     let is_fatal = |line: &&str| {
         let lower = line.to_lowercase();
-        let is_call = line.ends_with(')') && !(is_thorough && line.contains(": "));
+        let is_call = line.ends_with(')') && !line.contains(": ");
         let is_frame = line.starts_with(char::is_whitespace) || is_call;
         !is_frame && FATAL_WORDS.iter().any(|word| lower.contains(word))
     };
     let start = earlier.iter().rposition(is_fatal).filter(|_| !last.iter().any(is_fatal));
-    let start = start.or_else(|| start_of_final_exception(earlier, last).filter(|_| is_thorough));
-    let cause = start.into_iter().flat_map(|at| {
-        earlier[at..].iter().take(1 + usize::from(is_thorough && earlier[at].ends_with(':')))
-    });
+    let start = start.or_else(|| start_of_final_exception(earlier, last));
+    let cause = start
+        .into_iter()
+        .flat_map(|at| earlier[at..].iter().take(1 + usize::from(earlier[at].ends_with(':'))));
     cause.chain(last).map(|line| shorten(line)).collect()
 }
 
@@ -159,7 +159,7 @@ mod tests {
     #[test]
     fn the_cause_of_a_crash_is_quoted_although_a_long_trace_follows() {
         let trace = "runtime.gopanic(0x1)\n\t/go/panic.go:9\n".repeat(50);
-        let lines = excerpt(&format!("serving\npanic: nil map\n\n{trace}"), true);
+        let lines = excerpt(&format!("serving\npanic: nil map\n\n{trace}"));
         assert_eq!((lines.len(), lines[0].as_str()), (4, "panic: nil map"));
     }
 
@@ -175,21 +175,21 @@ mod tests {
     #[test]
     fn a_password_is_masked_before_its_line_is_cut() {
         let log = format!("fatal: postgres://shop:{}@db/shop\n", "secret".repeat(50));
-        assert_eq!(excerpt(&log, true), ["fatal: postgres://shop:***@db/shop"]);
+        assert_eq!(excerpt(&log), ["fatal: postgres://shop:***@db/shop"]);
     }
 
     #[test]
     fn a_usage_text_does_not_hide_the_error_before_it() {
         let log = "Error: no log\nUsage:\n  db [flags]\n\nFlags:\n  -a\n  -b\n  -c\n";
-        assert_eq!(excerpt(log, true), ["Error: no log"]);
-        assert_eq!(excerpt(&format!("{log}disk full\n"), true)[2], "disk full");
+        assert_eq!(excerpt(log), ["Error: no log"]);
+        assert_eq!(excerpt(&format!("{log}disk full\n"))[2], "disk full");
     }
 
     #[test]
     fn a_java_exception_is_quoted_only_if_the_log_ends_with_its_trace() {
         let log = format!("Caused by: IOException\n{}exiting\n", "\tat A.b(A.java:1)\n".repeat(5));
-        assert_eq!(excerpt(&log, true)[0], "Caused by: IOException");
-        assert_eq!(excerpt(&format!("{log}one\ntwo\n"), true), ["exiting", "one", "two"]);
+        assert_eq!(excerpt(&log)[0], "Caused by: IOException");
+        assert_eq!(excerpt(&format!("{log}one\ntwo\n")), ["exiting", "one", "two"]);
     }
 
     #[test]

@@ -41,12 +41,8 @@ impl Record for EvidenceComplete {
     const NAME: &str = "evidence-complete";
 }
 
-/// A sentence for each kind of record with a defect. Earlier releases wrote fewer kinds.
-pub(super) fn defects<'a>(
-    case: &TestCase,
-    history: &'a History,
-    is_current: bool,
-) -> BTreeMap<&'a str, String> {
+/// A sentence for each kind of record with a defect.
+pub(super) fn defects<'a>(case: &TestCase, history: &'a History) -> BTreeMap<&'a str, String> {
     let model = history.model();
     let typed = [
         unreadable::<AuditStep>,
@@ -69,7 +65,7 @@ pub(super) fn defects<'a>(
             format!("event {index} is a `{name}` record that this version cannot read")
         });
     }
-    if is_current && model.phase_start(Phase::Done).is_some() {
+    if model.phase_start(Phase::Done).is_some() {
         let is_audited =
             case.checks().enforces(checkers::audit::CHECKER) && !case.workload.runs_test_commands;
         let missing = [

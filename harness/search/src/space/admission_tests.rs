@@ -32,7 +32,7 @@ fn cases(test_table: &str, flags: &str) -> Vec<[TestCase; 2]> {
         ..Profile::default()
     };
     let mut cases = Vec::new();
-    for name in ["mixed,-feedback", "guided", "events"] {
+    for name in ["mixed,-corpus", "guided", "events"] {
         let strategy =
             strategies::create(Some(name), &base, &base.clone().resolve().unwrap(), &given)
                 .unwrap();

@@ -128,12 +128,9 @@ impl SystemFile {
     /// and a role that only other nodes call.
     pub fn is_service(&self) -> bool {
         let is_backend = |role: &Role| role.with.is_none() && !role.serves_clients();
-        self.has_effects_or_mock() || self.roles.values().any(is_backend) && !self.finds_leader()
-    }
-
-    /// Only these were services up to version 0.2.0, whose stored simulations have to replay.
-    pub fn has_effects_or_mock(&self) -> bool {
-        self.effects.is_some() || self.roles.values().any(|role| role.mock)
+        self.effects.is_some()
+            || self.roles.values().any(|role| role.mock)
+            || self.roles.values().any(is_backend) && !self.finds_leader()
     }
 
     /// The bind mounts and volumes of its Compose project that get no private copy.

@@ -75,14 +75,11 @@ const RETRY_NS: u64 = 250_000_000;
 fn build(settings: &Settings, seed: Seed) -> Result<Phases, SettingsError> {
     settings.validate()?;
     settings.number(rounds::ROUNDS, 1)?;
-    let (operations, mut stream) = (UserOperations::of(settings)?, seed.stream("workload custom"));
-    let mut for_the_end = operations.clone();
-    // Stored seeds depend on these being drawn before the main phase.
-    let final_stream = stream.clone();
-    (0..settings.nodes).for_each(|_| drop(for_the_end.finals(None, &mut stream)));
+    let operations = UserOperations::of(settings)?;
+    let stream = seed.stream("workload custom");
     let finals = Finals {
         operations: operations.clone(),
-        stream: final_stream,
+        stream: seed.stream("workload custom finals"),
         nodes: settings.nodes,
         keys: BTreeSet::new(),
         of_keys: None,

@@ -513,9 +513,7 @@ impl Strategy for Grammar {
         self.rows.retain(|row| !row.belongs_to(part));
         self.uses_bursts &= part != "bursts";
         self.uses_events &= part != "events";
-        // No case has branches, but released command lines may name them.
-        ["bursts", "events", "branches"].contains(&part)
-            || ROWS.iter().any(|it| it.belongs_to(part))
+        ["bursts", "events"].contains(&part) || ROWS.iter().any(|it| it.belongs_to(part))
     }
 
     fn enable(&mut self, part: &str) -> bool {

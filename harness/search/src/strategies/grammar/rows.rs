@@ -113,13 +113,11 @@ impl Row {
                 && self.faults.iter().any(|it| matches!(it.trigger, [BackgroundEvent | RareEvent]))
     }
 
-    /// Whether `--strategy NAME,-PART` disables it. Some parts are names of earlier releases.
+    /// Whether `--strategy NAME,-PART` disables it.
     pub(super) fn belongs_to(&self, part: &str) -> bool {
         match part {
             "chains" => self.faults.iter().map(|it| it.count.1).sum::<u64>() > 1,
             "patterns" => self.faults.iter().filter(|it| !it.effect.is_empty()).count() > 1,
-            "feedback" => self.form == Form::Mutation,
-            "single" | "write-path" | "recovery" | "errors" => self.form == Form::Sweep,
             _ => self.name == part,
         }
     }
