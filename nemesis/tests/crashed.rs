@@ -1,11 +1,13 @@
 //! Nodes that exit by themselves, against a cluster in memory.
 
 use crate::support::{Cluster, Process};
-use nemesis::engine::{Engine, EngineOptions, Happened, NOT_RESTARTED};
+use nemesis::engine::{Engine, EngineOptions, Happened};
 use nemesis::ledger::Ledger;
 use nemesis::plan::{PlanOptions, PlannedFault, plan};
 use nemesis::scenario::Roster;
 use std::time::Duration;
+use targets_core::environment::Death;
+use targets_core::environment::Exit;
 use targets_core::environment::NodeEvent;
 use targets_core::links::NodeId;
 use targets_core::node_names::NodeLabel;
@@ -31,13 +33,15 @@ fn a_node_is_reported_as_lost_once_and_only_if_it_stays_down() {
             cluster.with(|state| state.now_ns = now_ms * 1_000_000);
             if exits_ms.contains(&now_ms) {
                 cluster.with(|state| state.processes[0] = Process::Dead);
-                cluster.say(NodeId(0), NodeEvent::Died { how: "exit code 1".to_owned() });
+                cluster.say(NodeId(0), NodeEvent::Died(Death::with_code(1)));
             } else if now_ms == HEAL_MS {
                 engine.begin_heal();
             }
             reports.extend(engine.poll(Duration::from_millis(now_ms)));
         }
-        reports.retain(|it| matches!(it, Happened::Died { how, .. } if how == NOT_RESTARTED));
+        reports.retain(
+            |it| matches!(it, Happened::Died { death, .. } if death.exit == Exit::NotRestarted),
+        );
         assert_eq!(reports.len(), expected, "{exits_ms:?}");
     }
 }
@@ -58,7 +62,7 @@ fn a_node_that_stops_on_skew_is_restarted_for_as_long_as_the_skew_lasts() {
             cluster.with(|state| state.now_ns = now_ms * 1_000_000);
             if [1000, 1600, 2200].contains(&now_ms) {
                 cluster.with(|state| state.processes[0] = Process::Dead);
-                cluster.say(NodeId(0), NodeEvent::Died { how: "exit code 1".to_owned() });
+                cluster.say(NodeId(0), NodeEvent::Died(Death::with_code(1)));
             }
             engine.poll(Duration::from_millis(now_ms));
         }

@@ -14,6 +14,7 @@ use proptest::prelude::any;
 use std::collections::BTreeMap;
 use std::error::Error;
 use std::time::Duration;
+use targets_core::environment::Death;
 use targets_core::environment::{Clock, Disk, NodeEvent, Strobe};
 use targets_core::links::{Link, NodeId};
 use targets_core::protocol::Note;
@@ -187,7 +188,8 @@ fn tell(report: &Happened, with_evidence: bool) -> String {
             format!("#{id} {name} {step}: {text}{seen}")
         }
         Happened::Leader { node, term } => format!("{node} leads in term {term}"),
-        Happened::Died { node, how } => format!("{node} died: {how}"),
+        Happened::Died { node, death } => format!("{node} died: {death}"),
+        Happened::Status { node, status } => format!("{node} is {status:?}"),
         Happened::Reached { node, place } => format!("{node} reached {place}"),
     }
 }
@@ -235,7 +237,15 @@ impl Scenes {
                 let note = Note::Sometimes { place: (*place).to_owned().into() };
                 self.0.cluster.say(node(who)?, NodeEvent::Note(note));
             }
-            ("dies", [who, how]) => self.0.cluster.die(node(who)?, how),
+            ("dies", [who, how]) => {
+                let (status, cause) =
+                    how.split_once(": ").map_or((&**how, None), |it| (it.0, Some(it.1.to_owned())));
+                let death = match status.rsplit_once(' ').ok_or("no number")? {
+                    ("signal", signal) => Death::by_signal(signal.parse()?),
+                    (_, code) => Death::with_code(code.parse()?),
+                };
+                self.0.cluster.die(node(who)?, Death { cause, ..death });
+            }
             _ => return Err(format!("no command {name} of {} words", words.len()).into()),
         }
         Ok(String::new())
@@ -319,7 +329,7 @@ fn run_everything(scene: &mut Scene, seed: u64) -> Vec<Happened> {
         if scene.cluster.with(runs) == Process::Running && stream.below(4) > 0 {
             scene.cluster.say(who, NodeEvent::Note(Note::Leading { term }));
         } else if stream.below(8) == 0 && scene.cluster.with(runs) == Process::Running {
-            scene.cluster.die(who, "signal 6");
+            scene.cluster.die(who, Death::by_signal(6));
         }
         scene.poll_until(until_ms, |_, report| reports.push(report.clone()));
     }
@@ -393,7 +403,7 @@ fn play(seed: u64, at_every_ms: bool, lies: bool) -> (Vec<String>, Vec<String>, 
             term += 1;
             scene.cluster.say(who, NodeEvent::Note(Note::Leading { term }));
         } else if event == 1 && runs == Process::Running && stream.below(8) == 0 {
-            scene.cluster.die(who, "signal 6");
+            scene.cluster.die(who, Death::by_signal(6));
         } else if event == 2 && lies {
             let (_, lie) = Lie::ALL[stream.below(Lie::ALL.len() as u64) as usize];
             scene.cluster.with(|state| {

@@ -9,6 +9,7 @@ use nemesis::scenario::{Roster, Scenario};
 use std::ops::Range;
 use std::sync::mpsc::{Receiver, channel};
 use std::time::Duration;
+use targets_core::environment::Death;
 use targets_core::environment::NodeEvent;
 use targets_core::links::NodeId;
 use targets_core::node_names::NodeLabel;
@@ -50,7 +51,7 @@ impl CommandRunner for MemberCommands {
 }
 
 /// The calls of a run, and its reports of removals and crashes. n1 may exit after a second.
-fn run(steps: &str, failing_s: Range<u64>, exit: Option<&str>) -> (String, String) {
+fn run(steps: &str, failing_s: Range<u64>, exit: Option<&Death>) -> (String, String) {
     let (cluster, stream) = (Cluster::new(3), Seed(1).stream("engine"));
     let mut roster = Roster::new((0..3).map(NodeLabel::numbered).collect());
     roster.members = roster.victims();
@@ -61,9 +62,9 @@ fn run(steps: &str, failing_s: Range<u64>, exit: Option<&str>) -> (String, Strin
     let mut reports = Vec::new();
     for now_ms in (0..100_000).step_by(10) {
         cluster.with(|state| state.now_ns = now_ms * 1_000_000);
-        if let (1000, Some(how)) = (now_ms, exit) {
+        if let (1000, Some(death)) = (now_ms, exit) {
             cluster.with(|state| state.processes[0] = Process::Dead);
-            cluster.say(NodeId(0), NodeEvent::Died { how: how.to_owned() });
+            cluster.say(NodeId(0), NodeEvent::Died(death.clone()));
         } else if now_ms == 60_000 {
             engine.begin_heal();
         }
@@ -74,8 +75,13 @@ fn run(steps: &str, failing_s: Range<u64>, exit: Option<&str>) -> (String, Strin
                 {
                     reports.push(format!("{step:?}"));
                 }
-                Happened::Reached { place, .. } => reports.push(format!("({place})")),
-                Happened::Died { .. } => reports.push("Died".to_owned()),
+                Happened::Status { status, .. } => reports.push(format!("({status:?})")),
+                Happened::Died { death, .. } => {
+                    reports.extend(
+                        death.is_outside_cluster.then(|| "(outside the cluster)".to_owned()),
+                    );
+                    reports.push("Died".to_owned());
+                }
                 _ => {}
             }
         }
@@ -117,9 +123,9 @@ fn only_one_node_is_out_even_if_it_cannot_join() {
 
 #[test]
 fn every_exit_of_a_leaving_node_is_reported() {
-    for how in ["exit code 1", "signal 11"] {
+    for death in [Death::with_code(1), Death::by_signal(11)] {
         assert_eq!(
-            run("remove-member n1", 0..2, Some(how)).1,
+            run("remove-member n1", 0..2, Some(&death)).1,
             "(outside the cluster) Died Installed Healed"
         );
     }

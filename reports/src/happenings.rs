@@ -3,7 +3,7 @@
 use crate::text;
 use checkers_core::history::History;
 use checkers_core::history::fault_action::FaultAction;
-use checkers_core::history::model::adapter::fault_text;
+use checkers_core::history::model::format_1::fault_text;
 use checkers_core::history::model::{ClockJump, FaultSpan};
 use checkers_core::history::notes::Phase;
 use checkers_core::service::Record;
@@ -130,7 +130,7 @@ impl Happenings {
         let deaths = model.exits.iter().map(|it| Death {
             time_ns: it.at.time_ns,
             node: text::bounded(&it.node, 40),
-            how: text::plain(&[&[it.describe()], &it.log[..]].concat().join("\n")),
+            how: text::plain(&[&[it.death.to_string()], &it.death.log[..]].concat().join("\n")),
             back_ns: it.back.map(|at| at.time_ns),
         });
         let jumps = model.clock_jumps.iter();

@@ -173,7 +173,7 @@ impl FindingRow {
                 self.counterexample = Some(Counterexample::of(order));
             }
             Evidence::Anomalies(all) => {
-                let own = all.found.iter().position(|it| self.sentence.contains(&it.sentence));
+                let own = all.found.iter().position(|it| it.sentence == self.sentence);
                 let svg = crate::ladder(all, own.unwrap_or(0)).ok().flatten();
                 self.anomaly = svg.map(|svg| BASE64_STANDARD.encode(svg));
             }

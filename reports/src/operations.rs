@@ -10,7 +10,8 @@
 //! invocation is counted and left out.
 
 use crate::text;
-use checkers_core::history::{Event, EventType, History, Process, Symbol, Value};
+use checkers_core::client_error::ClientError;
+use checkers_core::history::{Event, EventType, History, Process, Value};
 use std::collections::BTreeMap;
 
 /// More clients than this share lanes: a lane must stay visible.
@@ -35,20 +36,6 @@ impl Outcome {
         }
     }
 }
-
-/// Errors that are answers: the system was there, and said no. Nothing is lost with them.
-const REFUSALS: [&str; 7] = [
-    "mismatch",
-    "changed",
-    "held",
-    "not held",
-    "old sequencer",
-    "not decided yet",
-    "this node has made up its mind",
-];
-
-/// How an HTTP client records a compare-and-set that found another value.
-const HTTP_MISMATCHES: [&str; 3] = ["answered 200", "answered 409", "answered 412"];
 
 /// One operation: where it stands in the history, and what became of it.
 #[derive(Clone, Copy, Debug)]
@@ -103,8 +90,6 @@ pub(crate) struct Operations<'a> {
     pub(crate) lanes: u32,
     /// Completions that belong to no invocation.
     pub(crate) orphans: u64,
-    /// Those of [`REFUSALS`] that the history has.
-    refusals: Vec<Symbol>,
 }
 
 impl<'a> Operations<'a> {
@@ -146,9 +131,7 @@ impl<'a> Operations<'a> {
         let mut tally = Tally::default();
         rows.iter().for_each(|row| tally.add(row.outcome));
         let end_ns = history.events().iter().map(|event| event.time_ns).max().unwrap_or(0);
-        let refusals = REFUSALS.iter().filter_map(|error| history.symbols.get(error)).collect();
-        let clients = if clients == 0 { process_max.saturating_add(1) } else { clients };
-        Self { history, rows, tally, end_ns, lanes: clients.clamp(1, LANES_MAX), orphans, refusals }
+        Self { history, rows, tally, end_ns, lanes: clients.clamp(1, LANES_MAX), orphans }
     }
 
     pub(crate) fn invocation(&self, row: &Operation) -> &Event {
@@ -163,12 +146,11 @@ impl<'a> Operations<'a> {
     /// value, a lock that somebody holds.
     pub(crate) fn is_refusal(&self, row: &Operation) -> bool {
         let error = self.completion(row).and_then(|event| event.error);
-        let is_mismatch = |error| {
-            self.history.text(self.invocation(row).f) == "cas"
-                && HTTP_MISMATCHES.contains(&self.history.text(error))
-        };
+        let function = self.history.text(self.invocation(row).f);
         row.outcome == Outcome::Fail
-            && error.is_some_and(|error| self.refusals.contains(&error) || is_mismatch(error))
+            && error.is_some_and(|error| {
+                ClientError::parse(self.history.text(error)).is_refusal_of(function)
+            })
     }
 
     /// How many operations were such refusals.

@@ -375,7 +375,13 @@ impl goldenscript::Runner for Trial {
                 let note = Note::Leader { node: text(1), term: args[2].parse()? };
                 self.note(time_ms()?, &note)
             }
-            "died" => self.note(time_ms()?, &Note::Died { node: text(1), how: text(2) }),
+            "died" => self.note(
+                time_ms()?,
+                &Note::Died {
+                    node: text(1),
+                    death: checkers_core::history::model::format_1::parse_death(&text(2)),
+                },
+            ),
             "phase" => {
                 let phase: Phase = serde_json::from_value(word(1))?;
                 self.note(time_ms()?, &Note::Phase(phase))

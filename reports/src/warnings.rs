@@ -168,7 +168,10 @@ impl From<Lists> for Warnings {
         {
             for text in texts {
                 let coded = codes.iter().find(|coded| coded.text == text);
-                let code = coded.map_or_else(|| Reason::of_uncoded(&text), |coded| coded.code);
+                let code = coded.map_or_else(
+                    || checkers_core::history::model::format_1::reason_of_warning(&text),
+                    |coded| coded.code,
+                );
                 statements.push(Statement { kind, code, text });
             }
         }

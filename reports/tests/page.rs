@@ -7,6 +7,7 @@ mod trace;
 mod transactions;
 
 use base64::Engine as _;
+use checkers_core::history::model::Death;
 use checkers_core::history::notes::{FaultNote, FaultStep, Note};
 use checkers_core::history::trace::{Trace, TraceEvent, Traced};
 use checkers_core::history::{Datum, Event, EventType, History, Process};
@@ -138,7 +139,10 @@ fn hostile_history(text: &str) -> History {
     };
     let notes = [
         Note::Leader { node: text(), term: 1 },
-        Note::Died { node: text(), how: text() },
+        Note::Died {
+            node: text(),
+            death: Death { log: vec![text()], ..Death::without_status(text()).because(text()) },
+        },
         fault(FaultStep::Asked),
         fault(FaultStep::Installed),
         fault(FaultStep::HealFailed),

@@ -131,6 +131,19 @@ impl<'a> ClientError<'a> {
         pause.strip_suffix(" s")?.parse().ok().map(Duration::from_secs)
     }
 
+    /// Whether it is an answer to this function: the system was there, and said no.
+    pub fn is_refusal_of(self, function: &str) -> bool {
+        matches!(self.code, ErrorCode::Mismatch | ErrorCode::Held)
+            || self.label.is_empty()
+                && (BUNDLED_REFUSALS.contains(&self.details)
+                    || function == "cas" && HTTP_MISMATCHES.contains(&self.details))
+    }
+
+    /// Whether a client program has found the response to be wrong, rather than unreadable.
+    pub fn is_wrong_answer(self) -> bool {
+        self.code == ErrorCode::Unreadable && self.details.starts_with(WRONG)
+    }
+
     /// See [`MAY_HAVE_RECEIVED`].
     pub fn may_have_received(self) -> bool {
         self.details.ends_with(MAY_HAVE_RECEIVED)
@@ -143,6 +156,16 @@ impl<'a> ClientError<'a> {
         Some(format!("{}{form}", self.label))
     }
 }
+
+/// Follows that prefix if a client program has judged the response itself.
+pub(crate) const WRONG: &str = "wrong answer: ";
+
+/// How the bundled locks and transactions say no.
+const BUNDLED_REFUSALS: [&str; 5] =
+    ["changed", "not held", "old sequencer", "not decided yet", "this node has made up its mind"];
+
+/// How an HTTP client records a compare-and-set that found another value.
+const HTTP_MISMATCHES: [&str; 3] = ["answered 200", "answered 409", "answered 412"];
 
 /// Nothing if the label only happens to begin the text, as in `empty reply from server`.
 fn details_after_label(code: ErrorCode, rest: &str) -> Option<&str> {

@@ -4,15 +4,13 @@
 //! that no other checker draws a conclusion from it. The error is the text of [`unreadable`], and
 //! [`check`] looks for those errors.
 
+use crate::client_error::WRONG;
 use crate::client_error::{ClientError, ErrorCode};
 use crate::history::pairing::Operation;
 use crate::history::{Event, EventType, History, Value};
 use crate::verdict::{Evidence, EvidenceOp, Judgement, OrderEvidence, Verdict};
 use crate::words::{quoted, shortened};
 use std::collections::BTreeMap;
-
-/// Follows that prefix if a client program has judged the response itself.
-const WRONG: &str = "wrong answer: ";
 
 /// How much of a body is recorded, in characters.
 const BODY_CHARS_MAX: usize = 200;
@@ -45,20 +43,22 @@ pub fn check(history: &History) -> Judgement {
     let mut count = 0;
     let mut by_node: BTreeMap<&str, u64> = BTreeMap::new();
     let mut samples = Vec::new();
+    let mut is_wrong = false;
     for &op in history.operations().iter().filter(|op| op.outcome(history) != EventType::Ok) {
         let Some(completion) = op.complete_index().map(|index| &history.events()[index]) else {
             continue;
         };
         let error = completion.error.map(|error| ClientError::parse(history.text(error)));
-        let Some(ClientError { code: ErrorCode::Unreadable, details: body, .. }) = error else {
+        let Some(error) = error.filter(|it| it.code == ErrorCode::Unreadable) else {
             continue;
         };
+        is_wrong |= count == 0 && error.is_wrong_answer();
         count += 1;
         if let Some(node) = completion.node {
             *by_node.entry(history.text(node)).or_default() += 1;
         }
         if samples.len() < SAMPLES_MAX {
-            samples.push(evidence_op(history, op, completion, body));
+            samples.push(evidence_op(history, op, completion, error.details));
         }
     }
     let mut figures = vec![("unreadable responses".to_owned(), count.to_string())];
@@ -69,7 +69,7 @@ pub fn check(history: &History) -> Judgement {
         Some(first) => {
             let responses = if count == 1 { "response has" } else { "responses have" };
             let nodes = nodes.map_or_default(|nodes| format!(" ({nodes})"));
-            let is_wrong = first.text.contains(&format!("-> {WRONG}"));
+
             let value = if is_wrong { "a wrong value" } else { "no readable value" };
             let sentence = format!(
                 "{count} successful {responses} {value}{nodes}; the first is {}",

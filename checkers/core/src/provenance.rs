@@ -96,11 +96,7 @@ pub fn of_other_type(value: &Datum) -> Option<Datum> {
 }
 
 /// Names the operation that was given a number which the evidence shows as text, or the reverse.
-/// Nothing if the evidence says that already.
 pub fn type_mismatch(evidence: &Evidence, history: &History) -> Option<String> {
-    if evidence.sentence().contains(TEXT_IS_NO_NUMBER) {
-        return None;
-    }
     let compact = |datum: &Datum| match datum {
         Datum::Int(number) => Some(Value::Int(*number)),
         other => history.symbols.get(&other.to_json().to_string()).map(Value::Interned),

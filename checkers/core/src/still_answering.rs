@@ -8,11 +8,10 @@ use crate::history::model::{FaultSpan, RunModel};
 use crate::history::notes::{FaultNote, FaultStep};
 use crate::history::{EventType, History};
 use crate::reason::Reason;
-use serde_json::json;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-pub use crate::history::model::adapter::{SUPERVISOR_RESTART, victims};
+pub use crate::history::model::victims;
 
 const MS: u64 = 1_000_000;
 
@@ -148,7 +147,7 @@ pub fn check(
 }
 
 fn withdrawal(installed: &FaultSpan, reason: Reason, text: &str) -> FaultNote {
-    let seen = json!({ "refuted": true, "reason": reason });
+    let seen = crate::history::fault_facts::FaultFacts::refutation(reason).to_evidence();
     FaultNote {
         step: FaultStep::Indeterminate,
         text: text.to_owned(),
@@ -214,11 +213,10 @@ fn response(history: &History, node: Option<&str>, window: &Window<'_>) -> Respo
 
 #[cfg(test)]
 mod tests {
-    use super::{
-        Duration, FaultNote, FaultStep, Identity, Probe, Reason, SUPERVISOR_RESTART, check, json,
-    };
+    use super::{Duration, FaultNote, FaultStep, Identity, Probe, Reason, check};
     use crate::history::notes::Note;
     use crate::test_history::Builder;
+    use serde_json::json;
     use std::ops::Range;
 
     /// A kill of n1 from 1 s to 3 s, whose reads fail during `down_ms`.
@@ -250,7 +248,10 @@ mod tests {
     #[test]
     fn an_answer_after_a_supervisors_restart_leaves_a_kill_unverified() {
         let mut run = kill(900..1000);
-        run.note(&Note::Reached { node: "n1".into(), place: SUPERVISOR_RESTART.into() });
+        run.note(&Note::Status {
+            node: "n1".into(),
+            status: crate::history::notes::NodeStatus::RestartedBySupervisor,
+        });
         let doubts =
             check(&run.history, &|_, _| Probe::Answered(Duration::ZERO), &|_| Identity::Assumed);
         assert!(doubts.refutations.is_empty());

@@ -22,7 +22,7 @@ mod tests;
 mod transfers;
 
 pub use backlog::may_be_lag;
-pub use checkers_core::history::model::adapter::EVERY_NODE_NOTE;
+pub use checkers_core::history::model::EVERY_NODE_NOTE;
 pub use model::{DataModel, WriteOrder};
 pub use table::count_lost_in_table;
 

@@ -11,7 +11,6 @@ mod values;
 pub use checkers_core::check_table::Anomaly;
 pub use checks::{Violation, violations};
 
-use checkers_core::history::model::Exit;
 use serde::{Deserialize, Serialize};
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -66,7 +65,8 @@ impl Signature {
     }
 
     fn is_of_same_kind(&self, other: &Self) -> bool {
-        let exit = |it: &Self| it.exit.as_deref().map(Exit::parse);
+        let exit =
+            |it: &Self| it.exit.as_deref().map(checkers_core::history::model::format_1::parse_exit);
         (self.anomaly, &self.role, &self.frames) == (other.anomaly, &other.role, &other.frames)
             && exit(self) == exit(other)
             && self.name == other.name

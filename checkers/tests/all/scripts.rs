@@ -124,7 +124,10 @@ impl goldenscript::Runner for Runner {
                 Ok(String::new())
             }
             ("died", [node, how]) => {
-                self.note(&Note::Died { node: (*node).to_owned(), how: (*how).to_owned() });
+                self.note(&Note::Died {
+                    node: (*node).to_owned(),
+                    death: checkers_core::history::model::format_1::parse_death(how),
+                });
                 Ok(String::new())
             }
             ("stats", []) => Ok(counts(&stats::stats(&self.history))),

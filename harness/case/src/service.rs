@@ -7,7 +7,7 @@ use checkers_core::service::listing::Guarantee;
 use checkers_core::service::supervision::Supervised;
 use checkers_core::service::test_command;
 use harness_config::checks::{CheckSetting, FIRST_START, SPARE_SETUP};
-use nemesis::registry::{self, FaultType};
+use nemesis::registry::FaultType;
 use nemesis::scenario::{Roster, Scenario};
 use std::collections::BTreeMap;
 use std::time::Duration;

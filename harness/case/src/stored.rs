@@ -1,7 +1,6 @@
 //! The case of a stored run, and the command that repeats it.
 
 use super::{CaseDraft, TestCase};
-use harness_config::checks::{CheckSetting, Checks};
 use harness_config::exit::Failure;
 use harness_config::system_file::SystemUnderTest;
 use harness_config::terminal::screen::harmless_sentence;

@@ -31,9 +31,10 @@ pub(super) fn translate(Request { args, model, .. }: Request<'_>, loaded: &mut L
 /// Also replaces the note that the order of the file is used.
 pub(super) fn order_by_time(task: &Task<'_>, Loaded { reading, notes, .. }: &mut Loaded) {
     let count = reading.sort_by_recorded_times();
-    for remark in reading.remarks.iter().filter(|it| matches!(it, Remark::TimeRaised { .. })) {
-        notes.retain(|note| !note.ends_with(&remark.to_string()));
-        notes.push(format!("{}: events were moved to their times ({count} in all)", task.input));
+    let raised = reading.remarks.iter().position(|it| matches!(it, Remark::TimeRaised { .. }));
+    if let Some(position) = raised {
+        notes[usize::from(reading.torn.is_some()) + position] =
+            format!("{}: events were moved to their times ({count} in all)", task.input);
     }
 }
 

@@ -10,6 +10,7 @@ use checkers_core::history::{History, NilAnswer};
 use checkers_core::provenance;
 use checkers_core::reason::Reason;
 use checkers_core::verdict::{Evidence, Verdict};
+use checkers_linearizable::Object;
 use checkers_linearizable::{Observed, Unfit};
 use harness_config::exit::Failure;
 use harness_config::terminal::screen::harmless;
@@ -53,7 +54,10 @@ pub(super) fn judge(
     }
     let history = &reading.history;
     notes.extend(failed_write(reading, file, &verdict.verdict));
-    notes.extend(type_mismatch(history, &verdict.verdict));
+    // The evidence about a register names such a write itself.
+    if !matches!(question.object, Object::Register | Object::CasRegister) {
+        notes.extend(type_mismatch(history, &verdict.verdict));
+    }
     // Only what could not be judged can have been no history of this object at all.
     if !is_consistent && matches!(verdict.verdict, Verdict::Unknown { .. }) {
         match checkers_linearizable::unfit(history, question.object, &question.semantics) {

@@ -22,6 +22,8 @@ use targets_clients::roles::TopologyNode;
 use targets_clients::seat::CONFIG_DIRECTORY;
 use targets_code::protocol::AWAITS_TRACER;
 use targets_core::client::AnyClient;
+use targets_core::environment::Death;
+use targets_core::environment::Exit;
 use targets_core::environment::{Environment, NodeEvent, NodeNews};
 use targets_core::fresh_keys::FreshKeys;
 use targets_core::links::NodeId;
@@ -316,7 +318,7 @@ fn await_cluster(
                 NodeEvent::Serving => serving[usize::from(news.node.0)] = true,
                 NodeEvent::Note(Note::Leading { .. }) => leading = true,
                 NodeEvent::Note(_) | NodeEvent::Members { .. } => {}
-                NodeEvent::Died { how } => return Err(did_not_start(run, news.node, how)),
+                NodeEvent::Died(death) => return Err(did_not_start(run, news.node, death)),
             }
             heard.push(news);
         }
@@ -334,7 +336,8 @@ fn await_cluster(
                      order to get ready takes before-ready = true"
                 );
             }
-            return Err(did_not_start(run, NodeId(silent.unwrap_or_default() as u8), &how));
+            let node = NodeId(silent.unwrap_or_default() as u8);
+            return Err(did_not_start(run, node, &Death::without_status(how)));
         }
         if !(leading && serving.iter().all(|serves| *serves)) {
             std::thread::park_timeout(EXIT_POLL);
@@ -343,7 +346,7 @@ fn await_cluster(
     Ok(heard)
 }
 
-fn did_not_start(run: &RunDir, node: NodeId, how: &str) -> Failure {
+fn did_not_start(run: &RunDir, node: NodeId, death: &Death) -> Failure {
     // A log that cannot be written says nothing.
     let is_full = statvfs(run.path()).is_ok_and(|disk| disk.blocks_available() == 0);
     let why = match is_full {
@@ -353,12 +356,12 @@ fn did_not_start(run: &RunDir, node: NodeId, how: &str) -> Failure {
         )),
         false => log_end(&log_of(run, node)),
     };
-    let hint = match checkers_core::crashes::is_clean_exit(how) {
+    let hint = match death.exit == Exit::Code(0) {
         true => ", which suggests that it daemonized: a node must stay in the foreground",
         false => "",
     };
     let why = why.map_or_default(|why| format!("\n{why}"));
-    Failure::SetUp(format!("node {node} did not start: {how}{hint}{why}"))
+    Failure::SetUp(format!("node {node} did not start: {death}{hint}{why}"))
 }
 
 /// Where a node's complaints go.

@@ -1,8 +1,37 @@
-//! Checks, findings and reports read the model of a run. Only its adapter decodes notes.
+//! No decision depends on the wording of a message, and checks read the model of a run.
 
 use super::{assert_none, files};
+use regex::Regex;
 
+/// A search in a value whose name says that it is a message.
+const MATCH_ON_MESSAGE: &str = r"(?x)
+    \b( why | error | message | sentence | reason | how | cause | failure | warning | note | claim
+      | (sentence | error\.to_string)\(\) )
+    \s* \. (starts_with | ends_with | contains | strip_prefix | strip_suffix | r?split_once) \(";
+
+/// These turn the words of other programs, or those that older formats stored, into typed facts.
 const READERS: &[&str] = &[
+    // Stored formats.
+    "checkers/core/src/history/model/format_1/",
+    "harness/store/src/format_1.rs",
+    "reports/src/suite/mod.rs",
+    // The errors in histories.
+    "checkers/core/src/client_error.rs",
+    "checkers/core/src/history/absent.rs",
+    // The errors of parsers.
+    "checkers/core/src/history/jsonl/read.rs",
+    "harness/config/src/toml_error.rs",
+    // The errors of servers, Kubernetes and remote shells.
+    "suites/libraries/",
+    "targets/clients/src/drivers/",
+    "targets/remote/kubernetes/src/probes.rs",
+    "targets/remote/ssh/src/bootstrap.rs",
+];
+
+/// Only the module that builds the model of a run decodes its notes.
+const DECODING: &[&str] = &["Note::from_event", "seen[\"", "seen.get(\"", ".evidence["];
+
+const CHECKS_AND_REPORTS: &[&str] = &[
     "checkers/",
     "reports/",
     "workloads/",
@@ -13,64 +42,56 @@ const READERS: &[&str] = &[
     "harness/run/src/trial/",
 ];
 
-const ADAPTER: &[&str] =
-    &["checkers/core/src/history/model/adapter/", "checkers/core/src/history/notes.rs"];
+const MODEL: &[&str] =
+    &["checkers/core/src/history/model/build.rs", "checkers/core/src/history/notes.rs"];
 
-const DECODING: &[&str] = &[
-    "Note::from_event",
-    "seen[\"",
-    "seen.get(\"",
-    ".evidence[",
-    "get(\"fault\")",
-    "get(\"died\")",
-    "(\"signal",
-    "== \"signal",
-    "== \"exit code",
-    "_prefix(\"exit code",
-    "_with(\"exit code",
-];
+/// The Rust files that are not tests, each without its tests.
+fn product_code() -> Vec<(String, String)> {
+    let is_product = |name: &str| {
+        name.ends_with(".rs")
+            && !["tests", "benches/", "test-support/"].iter().any(|it| name.contains(it))
+    };
+    let files = files().into_iter().filter(|(name, _)| is_product(name));
+    files
+        .map(|(name, text)| {
+            (name, text.split("\nmod tests {").next().unwrap_or_default().to_owned())
+        })
+        .collect()
+}
 
-/// The rules for runs, which have no reason to take any text apart.
-const RULES: &[&str] = &[
-    "checkers/core/src/crashes/",
-    "checkers/core/src/service/supervision.rs",
-    "checkers/core/src/still_answering.rs",
-    "checkers/core/src/timeline.rs",
-    "checkers/src/audit.rs",
-    "checkers/src/elections.rs",
-    "checkers/src/liveness.rs",
-    "checkers/src/logins.rs",
-    "checkers/src/majority.rs",
-    "checkers/src/recovery/",
-    "harness/run/src/verdict/checks/",
-    "harness/run/src/verdict/judge.rs",
-    "harness/run/src/verdict/recovery.rs",
-    "reports/src/cluster.rs",
-    "reports/src/effects.rs",
-    "reports/src/happenings.rs",
-];
-
-const PARSING: &[&str] =
-    &["starts_with(", "ends_with(", "strip_", ".contains(\"", ".split", ".lines()", "of_uncoded"];
+fn is_in(name: &str, prefixes: &[&str]) -> bool {
+    prefixes.iter().any(|prefix| name.starts_with(prefix))
+}
 
 #[test]
-fn only_the_adapter_decodes_notes_and_messages() {
-    let (files, mut complaints) = (files(), Vec::new());
-    for prefix in [READERS, ADAPTER, RULES].concat() {
-        assert!(files.iter().any(|(name, _)| name.starts_with(prefix)), "{prefix} has moved");
+fn only_readers_match_on_the_text_of_a_message() {
+    let pattern = Regex::new(MATCH_ON_MESSAGE).unwrap();
+    assert!(
+        pattern.is_match("why\n    .starts_with(VACUOUS)")
+            && !pattern.is_match("path.starts_with(dir)")
+    );
+    let files = product_code();
+    for reader in READERS {
+        assert!(files.iter().any(|(name, _)| name.starts_with(reader)), "{reader} has moved");
     }
-    for (name, text) in files.iter().filter(|(name, _)| !name.contains("tests")) {
-        let is_in = |prefixes: &[&str]| prefixes.iter().any(|it| name.starts_with(it));
-        let code = text.split("\nmod tests {").next().unwrap();
-        let banned = DECODING
-            .iter()
-            .filter(|_| is_in(READERS) && !is_in(ADAPTER))
-            .chain(PARSING.iter().filter(|_| is_in(RULES)));
-        complaints.extend(
-            banned
-                .filter(|it| code.contains(*it))
-                .map(|it| format!("{name} has `{it}`: add the fact to RunModel")),
-        );
+    let others = files.iter().filter(|(name, _)| !is_in(name, READERS));
+    let complaints = others.flat_map(|(name, code)| {
+        pattern
+            .find_iter(code)
+            .map(move |it| format!("{name} has `{}`: pass a typed fact", it.as_str()))
+    });
+    assert_none(&Vec::from_iter(complaints));
+}
+
+#[test]
+fn only_the_model_decodes_notes() {
+    let mut complaints = Vec::new();
+    for (name, code) in product_code() {
+        if is_in(&name, CHECKS_AND_REPORTS) && !is_in(&name, MODEL) {
+            let found = DECODING.iter().filter(|it| code.contains(*it));
+            complaints
+                .extend(found.map(|it| format!("{name} has `{it}`: add the fact to RunModel")));
+        }
     }
     assert_none(&complaints);
 }

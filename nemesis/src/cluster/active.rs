@@ -2,7 +2,8 @@
 
 use super::{Cluster, Observation};
 use crate::ledger::LedgerError;
-use serde_json::{Value, json};
+use serde_json::Value;
+use targets_core::environment::FaultFacts;
 use targets_core::environment::{MemberChange, Reason};
 use targets_core::links::NodeId;
 
@@ -147,13 +148,16 @@ pub(crate) struct Skip {
 
 impl Skip {
     pub(crate) fn new(reason: Reason, text: impl Into<String>) -> Self {
-        Self { text: text.into(), seen: json!({ "reason": reason }) }
+        Self {
+            text: text.into(),
+            seen: FaultFacts { reason: Some(reason), ..FaultFacts::default() }.to_evidence(),
+        }
     }
 
     /// For a fault that the cluster has nothing for. Unlike other skips, this does not make a run
     /// vacuous in which another fault was observed.
     pub(crate) fn left_out(reason: Reason, text: impl Into<String>) -> Self {
-        Self { text: text.into(), seen: json!({ "left_out": true, "reason": reason }) }
+        Self { text: text.into(), seen: FaultFacts::omission(reason).to_evidence() }
     }
 
     pub(crate) fn without_reason(text: impl Into<String>) -> Self {

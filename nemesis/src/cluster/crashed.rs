@@ -3,10 +3,8 @@
 use super::nodes::NodeState;
 use super::{Cluster, Effect, Happened, Injection, Stage};
 use crate::catalogue::{self, Class};
+use targets_core::environment::Death;
 use targets_core::links::NodeId;
-
-/// The text of the last death of a node that no fault has stopped, if it stays down.
-pub const NOT_RESTARTED: &str = targets_core::environment::adapter::NOT_RESTARTED;
 
 /// A node that exits so often in a row is not started again.
 const EXITS_MAX: u8 = 3;
@@ -207,7 +205,7 @@ impl Cluster<'_> {
                 self.count_exit(node);
             }
             if std::mem::take(&mut self.nodes[index].exits.needs_report) {
-                self.report(Happened::Died { node, how: NOT_RESTARTED.to_owned() });
+                self.report(Happened::Died { node, death: Death::not_restarted() });
             }
         }
     }

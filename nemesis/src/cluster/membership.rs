@@ -3,7 +3,8 @@
 use super::{Cluster, Effect, Happened, Injection, NodeState, Stage};
 use crate::roster::Roster;
 use crate::settings::{Change, ClusterSettings};
-use targets_core::environment::{EnvironmentError, adapter};
+use targets_core::environment::EnvironmentError;
+use targets_core::environment::NodeStatus;
 use targets_core::links::NodeId;
 use targets_core::node_settings::{OUTSIDERS, encode_nodes};
 
@@ -61,8 +62,8 @@ impl Cluster<'_> {
         self[node].has_left |= !is_member && !self.settings.outsiders().contains(&node);
         self.settings.set_member(node, is_member);
         self.roster = self.whole_roster.without(self.settings.outsiders());
-        let place = if is_member { adapter::JOINED_CLUSTER } else { adapter::LEFT_CLUSTER };
-        self.report(Happened::Reached { node, place: place.to_owned() });
+        let status = if is_member { NodeStatus::JoinedCluster } else { NodeStatus::LeftCluster };
+        self.report(Happened::Status { node, status });
     }
 
     /// Whether a node was removed with data that only a procedure can take to another version.
@@ -117,7 +118,6 @@ impl Cluster<'_> {
             self.deadly_disk(node).is_none() || self.state(node).owner() == Some(id);
         if is_of_removal {
             self.gone(node, Some(id));
-            self.report(Happened::Reached { node, place: adapter::OUTSIDE_CLUSTER.to_owned() });
         }
         is_of_removal
     }

@@ -34,7 +34,7 @@ mod watch;
 
 pub(crate) use active::{ActiveFault, Answer, Effect, Origin, Remains, Skip, Stage, Turn};
 pub use calls::{WorkerActivity, WorkerCalls};
-pub use crashed::NOT_RESTARTED;
+
 pub(crate) use crashed::{STOP_WITHIN_MS, refusal};
 pub(crate) use membership::MembershipGuard;
 pub(crate) use nodes::{NodeState, Taken};
@@ -151,6 +151,8 @@ pub(crate) struct Node {
     pub(crate) exits_after_damage: Option<u8>,
     /// Whether it has exited by itself, and has not been ready since.
     has_exited: bool,
+    /// Whether the operator's command failed at the last attempt to start it.
+    pub(super) has_restart_command_failed: bool,
     /// The ledger's entry of a process that could outlive the run.
     orphan: Option<EntryId>,
     /// What its machine was set to; nothing if that is not known.

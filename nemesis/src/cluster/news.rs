@@ -1,6 +1,8 @@
 //! Takes in what nodes say and do by themselves.
 
 use super::{Cluster, Happened, NodeState};
+use targets_core::environment::Exit;
+use targets_core::environment::NodeStatus;
 use targets_core::environment::{NodeEvent, NodeNews};
 use targets_core::links::NodeId;
 use targets_core::protocol::Note;
@@ -64,9 +66,6 @@ impl Cluster<'_> {
                     continue;
                 }
                 NodeEvent::Note(Note::Sometimes { place }) => {
-                    if place == targets_core::environment::SUPERVISOR_RESTART {
-                        self.restarted_by_supervisor(node);
-                    }
                     Happened::Reached { node, place: place.into_owned() }
                 }
                 NodeEvent::Members { change, result } => {
@@ -83,15 +82,21 @@ impl Cluster<'_> {
                     );
                     continue;
                 }
-                NodeEvent::Died { how } => {
-                    if let Some(why) = how.strip_prefix(targets_core::environment::CONTACT_LOST) {
-                        self.lose_contact(node, why);
-                        self.died(node, state);
-                    } else if !self.leave_to_removal(node) {
+                NodeEvent::RestartedBySupervisor => {
+                    self.restarted_by_supervisor(node);
+                    Happened::Status { node, status: NodeStatus::RestartedBySupervisor }
+                }
+                NodeEvent::Died(mut death) => {
+                    if death.exit == Exit::Lost {
+                        self.lose_contact(node, death.cause.as_deref().unwrap_or_default());
+                    } else {
+                        death.is_outside_cluster = self.leave_to_removal(node);
+                    }
+                    if !death.is_outside_cluster {
                         self.died(node, state);
                     }
                     self[node].has_exited = true;
-                    Happened::Died { node, how }
+                    Happened::Died { node, death }
                 }
             };
             self.report(what);

@@ -3,7 +3,8 @@
 use super::{Cluster, Happened, Skip};
 use crate::ledger::{LedgerError, Undo};
 use serde_json::{Map, Value, json};
-use targets_core::environment::{Environment, EnvironmentError, ProcessSeen, Reason, adapter};
+use targets_core::environment::NodeStatus;
+use targets_core::environment::{Environment, EnvironmentError, ProcessSeen, Reason};
 use targets_core::links::NodeId;
 
 /// What a node is doing, as far as the engine knows.
@@ -65,12 +66,9 @@ impl Cluster<'_> {
         self.outbox.is_stirred = true;
         let before = std::mem::replace(&mut self[node].state, state);
         self.nodes[usize::from(node.0)].exits.leave_state(before, self.now_ms);
-        // The seeds of bundled systems keep their histories.
-        if state == NodeState::Up
-            && std::mem::take(&mut self[node].has_exited)
-            && self.roster.is_users_system
-        {
-            self.report(Happened::Reached { node, place: adapter::READY_AGAIN.to_owned() });
+
+        if state == NodeState::Up && std::mem::take(&mut self[node].has_exited) {
+            self.report(Happened::Status { node, status: NodeStatus::ReadyAgain });
         }
     }
 
@@ -144,7 +142,7 @@ impl Cluster<'_> {
                 Taken::Skipped(format!("max-down spares {node}"))
             }
             NodeState::Up | NodeState::Paused { .. } => match kill(&mut self.environment, node) {
-                Ok(seen @ ProcessSeen::Gone { .. }) => {
+                Ok(seen @ ProcessSeen::Gone(_)) => {
                     // Its next exit follows this kill, and is no part of a crash loop.
                     self[node].exits = Default::default();
                     self.gone(node, Some(id));
@@ -248,10 +246,10 @@ impl Cluster<'_> {
                 self.set_state(node, NodeState::Up);
                 Ok(())
             }
-            Ok(ProcessSeen::Gone { how }) => {
+            Ok(ProcessSeen::Gone(death)) => {
                 let by = self.state(node).owner();
                 self.gone(node, by);
-                Err(format!("{node} is gone: {how}"))
+                Err(format!("{node} is gone: {death}"))
             }
             Ok(ProcessSeen::Stopped { .. }) => Err(format!("{node} is still paused")),
             Err(error) => Err(error.to_string()),
@@ -292,11 +290,13 @@ impl Cluster<'_> {
         seen: Result<ProcessSeen, EnvironmentError>,
     ) -> Result<(), String> {
         let by = self.state(node).owner();
+        self[node].has_restart_command_failed =
+            matches!(seen, Err(EnvironmentError::RestartCommand { .. }));
         let state = match seen {
             Ok(ProcessSeen::Serving { .. }) => NodeState::Up,
             Ok(ProcessSeen::Started { .. }) => NodeState::Starting { by },
             Ok(ProcessSeen::Stopped { .. }) => return Err(format!("{node} was started and stops")),
-            Ok(ProcessSeen::Gone { how }) => return Err(format!("{node} died at once: {how}")),
+            Ok(ProcessSeen::Gone(death)) => return Err(format!("{node} died at once: {death}")),
             Err(error) => return Err(error.to_string()),
         };
         self.set_state(node, state);
@@ -319,6 +319,6 @@ fn describe(seen: &ProcessSeen) -> String {
         ProcessSeen::Serving { pid } => format!("serves as process {pid}"),
         ProcessSeen::Started { pid } => format!("runs as process {pid}"),
         ProcessSeen::Stopped { pid } => format!("is stopped (process {pid})"),
-        ProcessSeen::Gone { how } => format!("is gone: {how}"),
+        ProcessSeen::Gone(death) => format!("is gone: {death}"),
     }
 }

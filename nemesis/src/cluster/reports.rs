@@ -3,6 +3,9 @@
 use super::{Cluster, Effect, Origin};
 use serde::Serialize;
 use serde_json::{Value, json};
+use targets_core::environment::Death;
+use targets_core::environment::FaultFacts;
+use targets_core::environment::NodeStatus;
 use targets_core::environment::{ClockJump, FaultAction, FaultKind};
 use targets_core::inspection::{AuditStep, Evaluation};
 use targets_core::links::NodeId;
@@ -52,8 +55,15 @@ pub enum Happened {
     Died {
         /// Which node.
         node: NodeId,
-        /// `exit code 1`.
-        how: String,
+        /// How it ended.
+        death: Death,
+    },
+    /// A node has changed its status.
+    Status {
+        /// Which node.
+        node: NodeId,
+        /// The new one.
+        status: NodeStatus,
     },
     /// A node reached a place that a good test reaches at least once.
     Reached {
@@ -145,7 +155,11 @@ impl Cluster<'_> {
         }
         let (step, mut seen) = match (confirmed, active.has(&Effect::MissedLeader)) {
             (true, false) => (Step::Installed, seen),
-            (true, true) => (Step::Indeterminate, json!({ "missed_leader": true, "effect": seen })),
+            (true, true) => {
+                let mut seen = json!({ "effect": seen });
+                FaultFacts { missed_leader: true, ..FaultFacts::default() }.add_to(&mut seen);
+                (Step::Indeterminate, seen)
+            }
             (false, _) => (Step::Indeterminate, seen),
         };
         active.aimed.iter().for_each(|action| record_action(action, &mut seen));

@@ -7,6 +7,8 @@
 use super::observe::Observation;
 use super::{Cluster, Stage, Step};
 use serde_json::json;
+use targets_core::environment::FaultFacts;
+use targets_core::environment::SystemPackets;
 use targets_core::environment::{Crossing, Reason};
 use targets_core::links::{Endpoint, LinkMatrix};
 
@@ -68,12 +70,9 @@ impl Cluster<'_> {
             ),
             _ => format!("{}; {packets} packets of the system met it", seen.text),
         };
-        if let Some(evidence) = seen.seen.as_object_mut() {
-            evidence.insert(
-                "system_packets".to_owned(),
-                json!({ "all": packets, "between_nodes": between_nodes }),
-            );
-        }
+        let system_packets =
+            Some(SystemPackets { all: packets, between_nodes: Some(between_nodes) });
+        FaultFacts { system_packets, ..FaultFacts::default() }.add_to(&mut seen.seen);
     }
 
     /// Gives the faults that cut links the evidence against them. To be called before a cut ends.
@@ -102,7 +101,8 @@ impl Cluster<'_> {
             return self.refute_if_idle(id);
         };
         let text = format!("{from} still reached {to}, by {path}");
-        let seen = json!({ "refuted": true, "reason": Reason::CutBypassed, "from": from, "to": to, "path": path });
+        let mut seen = json!({ "from": from, "to": to, "path": path });
+        FaultFacts::refutation(Reason::CutBypassed).add_to(&mut seen);
         self.report_step(id, Step::Indeterminate, text, seen);
     }
     fn refute_if_idle(&mut self, id: u32) {
@@ -119,7 +119,9 @@ impl Cluster<'_> {
             true => "no client used these links",
             false => "these nodes sent each other no packet",
         };
-        let seen = json!({ "refuted": true, "system_packets": { "all": 0 } });
+        let system_packets = Some(SystemPackets::default());
+        let seen = FaultFacts { system_packets, ..FaultFacts::refutation(Reason::NoTraffic) }
+            .to_evidence();
         self.report_step(id, Step::Indeterminate, text.to_owned(), seen);
     }
 }

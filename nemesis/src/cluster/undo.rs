@@ -10,6 +10,8 @@ use super::{
 use crate::shape::list;
 use serde_json::json;
 use std::time::Duration;
+use targets_core::environment::Death;
+use targets_core::environment::FaultFacts;
 use targets_core::links::NodeId;
 
 /// A node that keeps using its files is waited for so long.
@@ -102,8 +104,7 @@ impl Cluster<'_> {
         {
             self.healing = Some(Healing::Over);
             for node in strays {
-                let how = super::NOT_RESTARTED.to_owned();
-                self.report(Happened::Died { node, how });
+                self.report(Happened::Died { node, death: Death::not_restarted() });
             }
         } else if self.now_ms >= retry_ms {
             self.bring_back_the_dead();
@@ -280,13 +281,19 @@ impl Cluster<'_> {
         let names: Vec<String> = left.iter().filter(is_to_blame).map(ToString::to_string).collect();
         // Who is only not known to vote hinders nobody: it is the system that has to say so.
         let hinders = !right || !left.is_empty();
-        let mut seen = json!({ "links": links, "not_serving": names, "hinders": hinders });
-        if self.restarts_crashed() {
-            seen["keeps_crashing"] = left.iter().any(|node| self.keeps_crashing(*node)).into();
-            // Without the time that its nodes took to start, or to fail to.
-            seen["held_ms"] =
-                self[id].stop_ms.min(self.now_ms).saturating_sub(self[id].start_ms).into();
-        }
+        // Without the time that its nodes took to start, or to fail to.
+        let held_ms = self[id].stop_ms.min(self.now_ms).saturating_sub(self[id].start_ms);
+        let facts = FaultFacts {
+            not_serving: Some(names),
+            hinders: Some(hinders),
+            keeps_crashing: self.restarts_crashed()
+                && left.iter().any(|node| self.keeps_crashing(*node)),
+            restart_command_failed: left.iter().any(|node| self[*node].has_restart_command_failed),
+            held_ms: self.restarts_crashed().then_some(held_ms),
+            ..FaultFacts::default()
+        };
+        let mut seen = json!({ "links": links });
+        facts.add_to(&mut seen);
         if clear && left.is_empty() {
             self.finish(id, Step::Healed, words.join("; "), seen);
         } else {

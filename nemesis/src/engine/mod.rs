@@ -36,7 +36,7 @@ mod scenarios;
 mod timetable;
 mod wake;
 
-pub use crate::cluster::{CommandRunner, EngineOptions, Happened, NOT_RESTARTED, Step};
+pub use crate::cluster::{CommandRunner, EngineOptions, Happened, Step};
 pub use crate::cluster::{WorkerActivity, WorkerCalls};
 pub use adapt::Adaptation;
 pub use at_event::FiredTrigger;

@@ -38,7 +38,7 @@ impl Command {
 
     fn retry_if_due(&mut self, cluster: &Cluster, id: u32) {
         let runner = cluster.runner.as_ref().filter(|_| cluster.now_ms >= self.retry_ms);
-        self.running = runner.map(|it| it.start(&cluster[id].name, self.node, false).into());
+        self.running = runner.map(|it| it.start(&cluster[id].name, self.node, false));
     }
 
     fn conclude_run(&mut self, cluster: &mut Cluster, id: u32, mut result: Result<String, String>) {
@@ -74,7 +74,7 @@ impl Command {
         let is_away = cluster.state(self.node) != NodeState::Up;
         let due_ms = cluster[id].stop_ms + if is_away { patience_ms } else { 0 };
         if cluster.now_ms >= due_ms.max(self.retry_ms) {
-            self.running = Some(runner.start(name, self.node, true).into());
+            self.running = Some(runner.start(name, self.node, true));
             self.undo_tries += 1;
         }
     }
@@ -114,7 +114,7 @@ impl ActiveFault for Command {
             .map(|(container, words)| UndoCommand::InContainer { container, words });
         let vanishes = Undo::Vanishes { with: "its node".to_owned() };
         let entry = cluster.ledger.before_command(id, &text, vanishes, lasting)?;
-        self.running = Some(runner.start(&name, node, false).into());
+        self.running = Some(runner.start(&name, node, false));
         cluster[id].entries.push(entry);
         Ok(())
     }

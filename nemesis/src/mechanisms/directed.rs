@@ -7,6 +7,7 @@ use super::describe::PACKET_SWITCH;
 use crate::cluster::{ActiveFault, Cluster, Effect, Observation, Skip, Step, action_on};
 use crate::ledger::Undo;
 use serde_json::{Value, json};
+use targets_core::environment::FaultFacts;
 use targets_core::environment::{EnvironmentError, FaultKind, Reason};
 use targets_core::links::{Endpoint, Link, LinkMatrix, NodeId};
 
@@ -97,7 +98,7 @@ pub(crate) fn end_interception(cluster: &mut Cluster, id: u32, hint: &str) -> Ob
         Err(error) => return Observation::unconfirmed(error.to_string()),
     };
     if hits.count == 0 && cluster[id].outcome == Some(Step::Installed) {
-        let seen = json!({ "refuted": true, "reason": Reason::Unconfirmed });
+        let seen = FaultFacts::refutation(Reason::Unconfirmed).to_evidence();
         cluster.report_step(id, Step::Indeterminate, format!("it hit nothing{hint}"), seen);
     }
     let text = format!("hits: {}", hits.count);

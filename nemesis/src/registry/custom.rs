@@ -11,6 +11,7 @@ use crate::shape::list;
 use serde_json::{Value, json};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::time::Duration;
+use targets_core::environment::FaultFacts;
 use targets_core::environment::{Environment, FaultKind, Reason};
 use targets_core::links::{LinkMatrix, NodeId};
 use targets_core::seed::Stream;
@@ -188,11 +189,12 @@ impl Guarded {
     fn give_up(&mut self, cluster: &mut Cluster, id: u32, why: &(dyn std::error::Error + 'static)) {
         self.has_failed = true;
         let mut seen = match cluster[id].outcome {
-            Some(Step::Installed) => json!({ "refuted": true, "reason": Reason::Unconfirmed }),
+            Some(Step::Installed) => FaultFacts::refutation(Reason::Unconfirmed).to_evidence(),
             _ => self.evidence.clone(),
         };
         if why.is::<Panicked>() {
-            seen["reason"] = json!(Reason::TestPanicked);
+            FaultFacts { reason: Some(Reason::TestPanicked), ..FaultFacts::default() }
+                .add_to(&mut seen);
         }
         cluster.report_effect(id, false, why.to_string(), seen);
         cluster[id].turn = None;

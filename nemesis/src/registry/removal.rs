@@ -17,7 +17,8 @@ use crate::cluster::{
 use crate::fault::Need;
 use crate::mechanisms::command::{CommandResult, STEP_WAITS_MS, poll};
 use crate::settings::{ChangeError, MEMBERS_MIN};
-use serde_json::{Value, json};
+use serde_json::Value;
+use targets_core::environment::FaultFacts;
 use targets_core::environment::{EnvironmentError, FaultKind, ProcessSeen, Reason};
 use targets_core::links::NodeId;
 use targets_core::member_commands::{command_name, confirmation_name};
@@ -221,7 +222,7 @@ impl Removal {
         if may_pass && !is_due {
             return Phase::Queued;
         }
-        let seen = json!({ "left_out": true, "reason": Reason::NoTarget });
+        let seen = FaultFacts::omission(Reason::NoTarget).to_evidence();
         cluster.finish(self.id, Step::Skipped, why.to_owned(), seen);
         Phase::Over
     }
@@ -238,7 +239,7 @@ impl Removal {
                     _ => command_name(self.node),
                 };
                 let route = cluster.runner.as_ref().zip(self.next_via(cluster));
-                self.command = route.map(|(runner, via)| runner.start(&name, via, is_join).into());
+                self.command = route.map(|(runner, via)| runner.start(&name, via, is_join));
                 (self.attempts, self.attempt_ms) = (self.attempts + 1, cluster.now_ms);
                 if self.command.is_some() {
                     return None;
@@ -283,7 +284,7 @@ impl Removal {
         let node = self.node;
         if !cluster.state(node).is_dead() {
             let seen = cluster.environment.kill(node).map_err(|error| error.to_string())?;
-            if !matches!(seen, ProcessSeen::Gone { .. }) {
+            if !matches!(seen, ProcessSeen::Gone(_)) {
                 return Err("it survived a kill".to_owned());
             }
         }
@@ -350,7 +351,9 @@ impl Removal {
         }
         if cluster.now_ms >= cluster.give_up_ms(self.since_ms) {
             let text = format!("{node} does not serve after `join`");
-            let seen = json!({ "not_serving": [node.to_string()] });
+            let seen =
+                FaultFacts { not_serving: Some(vec![node.to_string()]), ..FaultFacts::default() }
+                    .to_evidence();
             self.give_up(cluster, text, seen);
             return Phase::Over;
         }

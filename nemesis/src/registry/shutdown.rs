@@ -7,7 +7,8 @@ use crate::cluster::{
 };
 use crate::fault::Need;
 use crate::settings::Change;
-use serde_json::{Value, json};
+use serde_json::Value;
+use targets_core::environment::FaultFacts;
 use targets_core::environment::FaultKind;
 use targets_core::links::NodeId;
 
@@ -121,7 +122,7 @@ impl ActiveFault for Shutdown {
             let state = if has_died { NodeState::Dead { by: None } } else { NodeState::Up };
             cluster.set_state(node, state);
             let is_optional = cluster[id].origin == Origin::DrawnStep;
-            let seen = if is_optional { json!({ "left_out": true }) } else { Value::Null };
+            let seen = FaultFacts { left_out: is_optional, ..FaultFacts::default() }.to_evidence();
             return Err(Skip { text, seen });
         }
         let Some(mut ended) = self.await_exit(cluster, id) else { return Ok(()) };
@@ -152,8 +153,8 @@ impl Shutdown {
     /// How the node has ended, or why that was not graceful; nothing while it may still run.
     fn await_exit(&self, cluster: &mut Cluster, id: u32) -> Option<Result<String, String>> {
         let (node, mut within_ms) = (self.node, STOP_WITHIN_MS);
-        if let Some(how) = cluster.environment.has_stopped(node) {
-            return Some(Ok(how));
+        if let Some(death) = cluster.environment.has_stopped(node) {
+            return Some(Ok(death.to_string()));
         }
         // The kubelet kills a pod itself, after a grace period of the pod's own.
         if *self.fault == DELETE && cluster.lost.is_none() {

@@ -9,6 +9,7 @@ use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use targets_core::connections::{ConnectionFault, Hits};
+use targets_core::environment::Death;
 use targets_core::environment::{
     Capabilities, Clock, Disk, Environment, EnvironmentError, LinkCounters, LinkSeen, MemberChange,
     NodeEvent, NodeNews, ProcessSeen,
@@ -188,9 +189,9 @@ impl Cluster {
     }
 
     /// A node dies by itself.
-    pub(crate) fn die(&self, node: NodeId, how: &str) {
+    pub(crate) fn die(&self, node: NodeId, death: Death) {
         self.with(|state| state.processes[usize::from(node.0)] = Process::Dead);
-        self.say(node, NodeEvent::Died { how: how.to_owned() });
+        self.say(node, NodeEvent::Died(death));
     }
 
     /// Links that are not clear, in words.
@@ -313,7 +314,7 @@ impl Environment for Cluster {
             Ok(ProcessSeen::Started { pid: state.boots })
         })?;
         if self.with(|state| state.disks[usize::from(node.0)].corrupt_ppm > 0) {
-            self.die(node, "exit code 3: record 7 is unreadable");
+            self.die(node, Death::with_code(3).because("record 7 is unreadable"));
         } else if !self.with(|state| state.lies(Lie::StartSilent)) {
             self.say(node, NodeEvent::Serving);
         }
@@ -328,7 +329,7 @@ impl Environment for Cluster {
             }
             assert_ne!(state.processes[usize::from(node.0)], Process::Dead, "killed twice");
             state.processes[usize::from(node.0)] = Process::Dead;
-            Ok(ProcessSeen::Gone { how: "signal 9".to_owned() })
+            Ok(ProcessSeen::Gone(Death::killed()))
         })
     }
 
@@ -340,8 +341,8 @@ impl Environment for Cluster {
         self.begin_stop(node)
     }
 
-    fn has_stopped(&mut self, _: NodeId) -> Option<String> {
-        Some("exit code 0".to_owned())
+    fn has_stopped(&mut self, _: NodeId) -> Option<Death> {
+        Some(Death::with_code(0))
     }
 
     fn mark_rejoined(&mut self, node: NodeId) -> Result<(), EnvironmentError> {

@@ -14,15 +14,21 @@ use std::sync::Arc;
 
 // What the nemesis records of a fault.
 pub use checkers_core::history::fault_action::{FaultAction, FaultKind, SettingChange};
+pub use checkers_core::history::fault_facts::{FaultFacts, SystemPackets};
 pub use checkers_core::history::model::ClockJump;
-pub use checkers_core::history::model::{Exit, adapter};
+pub use checkers_core::history::model::{Death, Exit};
+pub use checkers_core::history::notes::NodeStatus;
 pub use checkers_core::reason::Reason;
 
-/// The place that a node is said to have reached when something else than the run has started it.
-pub const SUPERVISOR_RESTART: &str = checkers_core::still_answering::SUPERVISOR_RESTART;
-
-/// Begins the text of a death if only the contact with the node's host is known to be lost.
-pub const CONTACT_LOST: &str = checkers_core::crashes::CONTACT_LOST;
+/// How a child process has ended.
+pub fn death_of(status: std::process::ExitStatus) -> Death {
+    use std::os::unix::process::ExitStatusExt;
+    match (status.code(), status.signal()) {
+        (Some(code), _) => Death::with_code(code),
+        (None, Some(signal)) => Death::by_signal(signal),
+        (None, None) => Death::without_status(status.to_string()),
+    }
+}
 
 /// What an environment can do; `Err` holds the reason why not and what would help.
 #[derive(Clone, Debug)]
@@ -37,6 +43,8 @@ pub struct Capabilities {
     pub clock: Result<(), String>,
     /// Make nodes' disks fail.
     pub disk: Result<(), String>,
+    /// Whether machines can lose power although their disks cannot fail otherwise.
+    pub has_plain_power_failures: bool,
     /// Slow nodes down.
     pub pace: Result<(), String>,
     /// Ask the cluster for another set of members.
@@ -44,14 +52,10 @@ pub struct Capabilities {
 }
 
 impl Capabilities {
-    /// Begins the error of `disk` if the nodes' machines can lose power nevertheless. This released
-    /// type cannot get a field for that.
-    pub const REAL_DISKS: &str = "nodes use real disks, whose only fault is a plain power failure";
-
     /// What is available to a fault that is a power failure, or is not.
     pub fn for_fault(&self, is_power_failure: bool) -> std::borrow::Cow<'_, Self> {
         match &self.disk {
-            Err(why) if is_power_failure && why.starts_with(Self::REAL_DISKS) => {
+            Err(_) if is_power_failure && self.has_plain_power_failures => {
                 std::borrow::Cow::Owned(Self { disk: Ok(()), ..self.clone() })
             }
             _ => std::borrow::Cow::Borrowed(self),
@@ -67,6 +71,7 @@ impl Capabilities {
             links: no(),
             clock: no(),
             disk: no(),
+            has_plain_power_failures: false,
             pace: no(),
             members: no(),
         }
@@ -79,6 +84,7 @@ impl Capabilities {
         links: Ok(()),
         clock: Ok(()),
         disk: Ok(()),
+        has_plain_power_failures: false,
         pace: Ok(()),
         members: Ok(()),
     };
@@ -179,6 +185,14 @@ pub enum EnvironmentError {
         /// What the system said.
         reason: String,
     },
+    /// The operator's command for starting a service has failed. It may be mistyped.
+    #[error("start {node} failed: the restart command has failed: {reason}")]
+    RestartCommand {
+        /// The node that was to start.
+        node: NodeId,
+        /// What the command said.
+        reason: String,
+    },
 }
 
 /// What was seen of a node's process after a primitive acted on it.
@@ -202,10 +216,7 @@ pub enum ProcessSeen {
         pid: i32,
     },
     /// The kernel reports it dead, by a signal or with an exit code.
-    Gone {
-        /// `signal 9`, `exit code 1`.
-        how: String,
-    },
+    Gone(Death),
 }
 
 /// What one probe round saw of a directed link.
@@ -267,10 +278,9 @@ pub enum NodeEvent {
     /// The protocol has something to say.
     Note(Note),
     /// It died although nobody killed it.
-    Died {
-        /// `exit code 1`, `signal 6`.
-        how: String,
-    },
+    Died(Death),
+    /// Something other than the run has started it.
+    RestartedBySupervisor,
     /// A change of members that [`Environment::change_members`] asked for has been answered. It
     /// stands under the node that the change is about.
     Members {
@@ -373,7 +383,7 @@ pub trait Environment: Send {
     }
 
     /// How a node has ended after [`Environment::begin_stop`]; nothing while it runs.
-    fn has_stopped(&mut self, node: NodeId) -> Option<String> {
+    fn has_stopped(&mut self, node: NodeId) -> Option<Death> {
         let _ = node;
         None
     }

@@ -26,6 +26,8 @@ pub struct ProgramOutput {
     pub files: BTreeSet<String>,
     /// The system calls, options and files that were refused or had no effect.
     pub refusals: BTreeSet<String>,
+    /// Whether the failure is that a node needs something that the simulator lacks.
+    pub is_unsupported: bool,
     /// The assertion records of each node, and last those of the clients.
     pub assertions: Vec<Vec<u8>>,
     /// How the child processes of the nodes have ended.
@@ -40,9 +42,6 @@ impl ProgramOutput {
 
     /// The Unix time at which every world begins: 2030-01-01.
     pub const EPOCH_SECONDS: u64 = 1_893_456_000;
-
-    /// What a failure says after the name of a node that needs something unsupported.
-    pub const CANNOT_BE_SIMULATED: &str = "cannot be simulated";
 
     pub fn new(nodes: usize) -> Self {
         Self {

@@ -3,9 +3,7 @@
 use super::steps::Step;
 use regex::Regex;
 use std::sync::LazyLock;
-
-pub(super) const MISMATCH: &str = "its output does not contain";
-const UNEQUAL: &str = "its output is not";
+use targets_linux::cluster::CommandError;
 
 /// Many clients exit with 1 whatever went wrong, so only the message tells.
 static OPERATIONAL_ERROR: LazyLock<Regex> = LazyLock::new(|| {
@@ -40,14 +38,14 @@ pub fn names_failed_assertion(text: &str) -> bool {
 /// Why an output does not satisfy `equals`, or `contains` although it has that text.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum Mismatch {
-    #[error("{MISMATCH} {0:?} as a whole word or number")]
+    #[error("its output does not contain {0:?} as a whole word or number")]
     OtherValue(String),
     #[error(
         "its output has {0} only among other text; print only the number, \
          or add its label to `contains`"
     )]
     AmbiguousNumber(String),
-    #[error("{UNEQUAL} {0:?}")]
+    #[error("its output is not {0:?}")]
     Unequal(String),
     #[error("its output has {0:?} beside other text; print only the result")]
     BesideText(String),
@@ -59,16 +57,38 @@ impl Mismatch {
     }
 }
 
+/// Why one attempt of a step did not succeed.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum StepFailure {
+    #[error(transparent)]
+    Command(#[from] CommandError),
+    #[error("status {0}")]
+    Status(u16),
+    #[error("its output does not contain {0:?}")]
+    MissingText(String),
+    #[error(transparent)]
+    Mismatch(#[from] Mismatch),
+    /// It could not be sent, or its values could not be saved.
+    #[error("{0}")]
+    Unusable(String),
+}
+
+impl StepFailure {
+    pub(super) fn unusable(why: impl std::fmt::Display) -> Self {
+        Self::Unusable(why.to_string())
+    }
+}
+
 /// Only exit code 1 conventionally means "false". Others, such as 7 from `curl`, and status 500
 /// also result from a check that could not be made.
-pub(super) fn is_false_condition(step: &Step, why: &str, output: &str) -> bool {
-    let number = |prefix| why.strip_prefix(prefix)?.parse::<u16>().ok();
-    let is_false = match step.contains.as_ref().or(step.equals.as_ref()) {
-        Some(_) => why.starts_with(MISMATCH) || why.starts_with(UNEQUAL),
-        None => {
-            matches!(number("exit code "), Some(1))
-                || matches!(number("status "), Some(409 | 412 | 417 | 422))
+pub(super) fn is_false_condition(step: &Step, failure: &StepFailure, output: &str) -> bool {
+    let is_false = match failure {
+        StepFailure::MissingText(_) | StepFailure::Mismatch(Mismatch::Unequal(_)) => true,
+        StepFailure::Command(CommandError::Code(1))
+        | StepFailure::Status(409 | 412 | 417 | 422) => {
+            step.contains.is_none() && step.equals.is_none()
         }
+        _ => false,
     };
     // Python exits with 1 after any exception.
     let has_crashed =
@@ -167,7 +187,7 @@ mod tests {
             ("", "order 7", Some(true)),
             ("true", "warning: old client\ntrue", Some(false)),
         ] {
-            let mismatch = super::inequality(wanted, output).map(|it| it.to_string());
+            let mismatch = super::inequality(wanted, output).map(super::StepFailure::from);
             let actual = mismatch.map(|why| is_false_condition(&step, &why, output));
             assert_eq!(actual, is_violation, "{wanted:?} {output:?}");
         }
@@ -186,7 +206,7 @@ mod tests {
             ("", true),
         ] {
             assert_eq!(
-                is_false_condition(&Step::default(), "exit code 1", output),
+                is_false_condition(&Step::default(), &super::CommandError::Code(1).into(), output),
                 is_false,
                 "{output}"
             );

@@ -15,7 +15,9 @@ use std::error::Error;
 use std::io::{self, Write};
 use std::net::SocketAddr;
 use std::os::fd::AsFd;
+use std::os::unix::process::ExitStatusExt;
 use std::path::{Path, PathBuf};
+use std::process::ExitStatus;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicI32, AtomicU64, Ordering::Relaxed};
 use std::sync::mpsc::{Sender, channel};
@@ -27,6 +29,7 @@ use targets_core::links::{Endpoint, NodeId};
 use targets_core::remote_client::ClientOptions;
 use targets_core::system::{ClientSeat, SimulationSpec, System};
 use targets_core::{node_names, threads};
+use targets_linux::cluster::CommandError;
 use targets_linux::cluster::{NODE_PORT, NodeCommand, NodeShell};
 use targets_linux::namespace::address;
 use targets_virtual_time::servers::messages::{Notice, Order, json_line};
@@ -85,11 +88,11 @@ fn notify(notice: &Notice) {
 #[derive(Debug, Default)]
 struct Commands {
     last_id: AtomicU64,
-    waiting: Mutex<BTreeMap<u64, Sender<(String, String)>>>,
+    waiting: Mutex<BTreeMap<u64, Sender<(ExitStatus, String)>>>,
 }
 
 impl Commands {
-    fn waiting(&self) -> MutexGuard<'_, BTreeMap<u64, Sender<(String, String)>>> {
+    fn waiting(&self) -> MutexGuard<'_, BTreeMap<u64, Sender<(ExitStatus, String)>>> {
         self.waiting.lock()
     }
 }
@@ -98,19 +101,23 @@ impl Commands {
 struct SimulatedShell(NodeId, Arc<Commands>);
 
 impl NodeShell for SimulatedShell {
-    fn run(&self, command: &NodeCommand, _: &dyn Fn() -> bool) -> (Result<(), String>, String) {
+    fn run(
+        &self,
+        command: &NodeCommand,
+        _: &dyn Fn() -> bool,
+    ) -> (Result<(), CommandError>, String) {
         let NodeCommand { words, environment, directory, timeout } = command.clone();
         if words.is_empty() {
-            return (Err("no command given".to_owned()), String::new());
+            return (Err(CommandError::not_run("no command given")), String::new());
         }
         let (id, node, (sender, end)) = (self.1.last_id.fetch_add(1, Relaxed), self.0, channel());
         self.1.waiting().insert(id, sender);
         notify(&Notice::Run { id, node, words, environment, directory });
         match end.recv_timeout(timeout) {
-            Ok((how, output)) => (if how == "exit code 0" { Ok(()) } else { Err(how) }, output),
+            Ok((status, output)) => (CommandError::check(status), output),
             Err(_) => {
                 notify(&Notice::Cancel { id, node });
-                (Err(format!("timed out after {timeout:?}")), String::new())
+                (Err(CommandError::TimedOut(timeout)), String::new())
             }
         }
     }
@@ -241,9 +248,13 @@ impl Cluster {
                         results: cluster.operator.query(&query, &|| false),
                     });
                 }),
-                Order::CommandEnded { id, how, output } => {
+                Order::CommandEnded { id, status, output } => {
                     // Nobody waits for one that has timed out.
-                    let _ = self.commands.waiting().remove(&id).map(|it| it.send((how, output)));
+                    let _ = self
+                        .commands
+                        .waiting()
+                        .remove(&id)
+                        .map(|it| it.send((ExitStatus::from_raw(status), output)));
                 }
                 Order::LoggedLeading(node) => self.leader.note_logged(node),
             }

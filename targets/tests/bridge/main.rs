@@ -12,6 +12,7 @@ use libtest_mimic::{Arguments, Failed, Trial};
 use node::Seen;
 use std::process::{Command, ExitCode, Stdio};
 use std::time::{Duration, Instant};
+use targets_core::environment::Exit;
 use targets_core::environment::{Environment, NodeEvent};
 use targets_core::links::{Endpoint, Link, LinkMatrix, NodeId};
 use targets_core::seed::Seed;
@@ -198,8 +199,10 @@ impl Shop {
         // Whoever starts what a fault holds down does not undo the fault, and is seen.
         world.kill(NodeId(2)).unwrap();
         docker(&["start", &self.container("c")]).unwrap();
-        let died =
-            |event: &NodeEvent| matches!(event, NodeEvent::Died { how } if how.contains("others"));
+        let died = |event: &NodeEvent| match event {
+            NodeEvent::Died(death) => death.exit == Exit::Replaced,
+            _ => false,
+        };
         await_news(&mut world, 1, died);
 
         drop(world);

@@ -3,6 +3,7 @@
 use crate::cluster::{await_news, shell, with_disks};
 use std::fs;
 use std::path::Path;
+use targets_core::environment::Death;
 use targets_core::environment::{Disk, Environment, NodeEvent};
 use targets_core::links::NodeId;
 use targets_linux::cluster::{ClusterSpec, RealCluster};
@@ -64,7 +65,7 @@ const LOOKS: &str = "
     exec sleep 1000";
 
 pub(crate) fn a_full_disk_and_unreadable_blocks(enclosed: Enclosed, folder: &Path) {
-    let parse_status = |line: &str| Some(NodeEvent::Died { how: line.to_owned() });
+    let parse_status = |line: &str| Some(NodeEvent::Died(Death::without_status(line)));
     let spec = shell(1, folder, LOOKS);
     let mut local = with_disks(enclosed, ClusterSpec { parse_status, ..spec });
     let works = Disk::default();
@@ -77,7 +78,7 @@ pub(crate) fn a_full_disk_and_unreadable_blocks(enclosed: Enclosed, folder: &Pat
         local.set_disk(FIRST, &disk).unwrap();
         local.start(FIRST).unwrap();
         let heard = await_news(&mut local, FIRST).what;
-        assert_eq!(heard, NodeEvent::Died { how: wanted.to_owned() }, "{disk:?}");
+        assert_eq!(heard, NodeEvent::Died(Death::without_status(wanted)), "{disk:?}");
         local.kill(FIRST).unwrap();
     }
 }

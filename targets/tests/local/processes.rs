@@ -6,6 +6,7 @@ use crate::cluster::{
 use std::net::{TcpListener, UdpSocket};
 use std::path::Path;
 use std::time::Duration;
+use targets_core::environment::Death;
 use targets_core::environment::{Environment, EnvironmentError, NodeEvent, ProcessSeen};
 use targets_core::links::{Endpoint, LinkMatrix, NodeId};
 use targets_linux::cluster::Deployment;
@@ -17,7 +18,7 @@ use targets_linux::refusal::{Facts, Piece};
 const FIRST: NodeId = NodeId(0);
 
 fn killed() -> ProcessSeen {
-    ProcessSeen::Gone { how: "signal 9".to_owned() }
+    ProcessSeen::Gone(Death::killed())
 }
 
 fn reason(result: Result<ProcessSeen, EnvironmentError>) -> String {
@@ -62,9 +63,9 @@ pub(crate) fn a_paused_node_answers_when_resumed(enclosed: Enclosed, folder: &Pa
 pub(crate) fn an_unordered_death_is_news(enclosed: Enclosed, folder: &Path) {
     let mut local = running(2, enclosed, folder);
     Echo::open(&local).send_blindly(b"exit 3");
-    let how = "exit code 3".to_owned();
-    assert_eq!(await_news(&mut local, FIRST).what, NodeEvent::Died { how: how.clone() });
-    assert_eq!(local.kill(FIRST).unwrap(), ProcessSeen::Gone { how });
+    let death = Death::with_code(3);
+    assert_eq!(await_news(&mut local, FIRST).what, NodeEvent::Died(death.clone()));
+    assert_eq!(local.kill(FIRST).unwrap(), ProcessSeen::Gone(death));
     local.start(FIRST).unwrap();
     assert_eq!(await_news(&mut local, FIRST).what, NodeEvent::Serving);
 }

@@ -5,7 +5,8 @@ use super::rules::{
 };
 use super::{DiskEffect, DiskFault, LoggedPanic, StopsOnSkew};
 use crate::history::fault_action::FaultKind;
-use crate::history::model::{Effect, Exit, FaultSpan, ProcessExit, RunModel, adapter};
+use crate::history::model::format_1;
+use crate::history::model::{Effect, Exit, FaultSpan, ProcessExit, RunModel};
 use crate::history::notes::NOTE_DELAY_NS;
 use crate::history::{EventType, History};
 use crate::service::Record;
@@ -45,10 +46,10 @@ pub fn incidents<'a>(history: &'a History, disk_faults: &[DiskFault]) -> Vec<Inc
     let mut all = context.exits(history);
     let mut child_errors = ErrorCounts::default();
     for (index, LoggedPanic { node, time_ns, lines, kind }) in LoggedPanic::all_in(history) {
-        if kind.is_none() && adapter::was_handled(&lines) {
+        if kind.is_none() && format_1::was_handled(&lines) {
             continue;
         }
-        let is_assertion = || lines.iter().any(|line| adapter::is_logged_assertion(line));
+        let is_assertion = || lines.iter().any(|line| format_1::is_logged_assertion(line));
         let kind = kind.or_else(|| is_assertion().then_some(FailureKind::Assertion));
         let is_child_exit =
             matches!(kind, Some(FailureKind::ChildFailed | FailureKind::HelperFailed));
@@ -63,7 +64,7 @@ pub fn incidents<'a>(history: &'a History, disk_faults: &[DiskFault]) -> Vec<Inc
             logged: kind.or(Some(FailureKind::Uncaught)),
             has_damaged_data: disks.iter().any(|(it, _)| it.is_lasting()),
             has_io_errors: !disks.is_empty(),
-            reports_hang_up: adapter::reports_hang_up(&lines),
+            reports_hang_up: super::reports_hang_up(&lines),
             errors_since_heal,
             ..context.facts(&node, time_ns)
         };
@@ -99,7 +100,9 @@ pub fn watched_until_ns(history: &History) -> u64 {
     let mut errors_by_node = BTreeMap::<String, Vec<(u64, bool)>>::new();
     for incident in incidents(history, &[]) {
         let is_error = incident.is_child_exit
-            || incident.exit.is_some_and(|it| it.exit != Exit::Code(0) && !it.is_outside_cluster);
+            || incident
+                .exit
+                .is_some_and(|it| it.death.exit != Exit::Code(0) && !it.death.is_outside_cluster);
         // The loop of a helper is decided by its warning, and would be watched for ever.
         let is_decided = incident.is_child_exit && incident.ruling == Ruling::Warning;
         if let Some(time_ns) = incident.time_ns.filter(|_| is_error) {
@@ -175,7 +178,7 @@ impl<'a> Context<'a, '_> {
             (BTreeSet::new(), BTreeSet::new(), ErrorCounts::default());
         let judge = |exit: &'a ProcessExit| {
             let (node, time_ns) = (&exit.node, Some(exit.at.time_ns));
-            lost.extend((exit.exit == Exit::Lost).then_some(node));
+            lost.extend((exit.death.exit == Exit::Lost).then_some(node));
             let mut disks = self
                 .disk_faults_of(node)
                 .filter(|(it, span)| span.began < exit.at && is_near(span, time_ns, it.grace_ns()));
@@ -187,7 +190,7 @@ impl<'a> Context<'a, '_> {
             let has_faulty_disk = disks.clone().any(is_active)
                 || disks.any(|(it, _)| late_stops.insert((it.id, node)));
             let awaits_system = is_worker_in_outage(history, exit);
-            let errors_since_heal = match exit.exit {
+            let errors_since_heal = match exit.death.exit {
                 Exit::Code(0) => 0,
                 _ if awaits_system => 0,
                 _ => errors.add(self.model, node.clone(), exit.at.time_ns),
@@ -195,14 +198,15 @@ impl<'a> Context<'a, '_> {
             let common = self.facts(node, time_ns);
             let ruling = look_up(&Facts {
                 is_hindered_by_fault: common.is_hindered_by_fault || awaits_system,
-                exit: Some(exit.exit),
+                exit: Some(exit.death.exit),
                 is_unreachable: lost.contains(node)
                     || super::failed_restarts(self.model)
                         .any(|it| it.at < exit.at && it.not_serving.contains(node)),
-                is_tracer_suspected: exit.is_tracer_suspected,
-                is_outside_cluster: exit.is_outside_cluster,
+                is_tracer_suspected: exit.death.is_tracer_suspected
+                    && !super::log_text::reports_program_error(&exit.death.log),
+                is_outside_cluster: exit.death.is_outside_cluster,
                 // The faults of all nodes count, since a probe may need a quorum.
-                has_failed_probe_near_fault: exit.probe_failed_for_s.is_some_and(|seconds| {
+                has_failed_probe_near_fault: exit.death.probe_failed_for_s.is_some_and(|seconds| {
                     let grace_s = seconds.saturating_add(PROBE_GRACE_S);
                     let grace_ns = grace_s.saturating_mul(1_000_000_000);
                     faults.iter().any(|it| is_near(it, time_ns, grace_ns))
@@ -212,7 +216,7 @@ impl<'a> Context<'a, '_> {
                 errors_since_heal,
                 ..common
             });
-            let (index, node, log) = (exit.at.index, node.clone(), exit.log.clone());
+            let (index, node, log) = (exit.at.index, node.clone(), exit.death.log.clone());
             let exit = Some(exit);
             Incident {
                 index,

@@ -2,12 +2,11 @@
 //! what the user listed as fatal.
 
 mod incidents;
+mod log_text;
 mod rules;
 
-pub use crate::history::model::adapter::uncoded::is_clean_exit;
-pub use crate::history::model::adapter::{
-    CONTACT_LOST, KILLED_AGAIN, KILLED_BY_PROBE, LOG_GAP_NOTE, LOG_MATCH_NOTE, RESTART_FAILED,
-};
+pub use crate::history::model::{LOG_GAP_NOTE, LOG_MATCH_NOTE};
+pub use log_text::reports_hang_up;
 pub use {
     incidents::{Incident, incidents, watched_until_ns},
     rules::{FailureKind, RULES, Rule, Ruling},
@@ -143,7 +142,7 @@ fn doubt(model: &RunModel, incidents: &[Incident<'_>]) -> Option<(Reason, String
             .filter_map(|it| it.exit)
     };
     if let Some(exit) = exits(Reason::EnvironmentLimit).next() {
-        let death = quoted(&format!("{} died: {}", exit.node, exit.describe()), LINE_CHARS_MAX);
+        let death = quoted(&format!("{} died: {}", exit.node, exit.death), LINE_CHARS_MAX);
         let why = format!(
             "{death}; the tracer may have caused that, so read the node's log, and repeat the run \
              without slow functions, call events and --coverage"
@@ -211,7 +210,9 @@ impl Finding {
     fn of(Incident { index, time_ns, node, exit, log, is_child_exit, .. }: &Incident<'_>) -> Self {
         let when = time_ns.map_or_default(|ns| format!(" at {}", seconds(ns)));
         let what = match exit {
-            Some(exit) => format!("died{when}: {}", quoted(&exit.describe(), LINE_CHARS_MAX)),
+            Some(exit) => {
+                format!("died{when}: {}", quoted(&exit.death.to_string(), LINE_CHARS_MAX))
+            }
             None if *is_child_exit => {
                 let exit = quoted(&log.concat(), LINE_CHARS_MAX);
                 format!("is in a crash loop{when}: {exit} (if by design, use ignore-panic)")
@@ -254,8 +255,8 @@ fn evidence(history: &History, findings: &[Finding]) -> Option<OrderEvidence> {
 
 #[cfg(test)]
 mod tests {
-    use super::{CONTACT_LOST, DiskFault, LoggedPanic, Ruling, check};
-    use crate::history::model::adapter::{OUTSIDE_CLUSTER, PROBE_FAILED};
+    use super::{DiskFault, LoggedPanic, Ruling, check};
+    use crate::history::model::{Death, format_1::parse_death};
     use crate::history::notes::{FaultNote, FaultStep, Note};
     use crate::service::supervision::Supervised;
     use crate::test_history::Builder;
@@ -276,7 +277,7 @@ mod tests {
                     let seen = json!({"fault_action": {"nodes": ["db"]}});
                     run.note(&Note::Fault(FaultNote { id: 1, fault, step, text, seen }));
                 }
-                None => run.note(&Note::Died { node: node.to_owned(), how: how.to_owned() }),
+                None => run.note(&Note::Died { node: node.to_owned(), death: parse_death(how) }),
             }
         }
         check("db", &run.history, faults).verdict
@@ -301,7 +302,8 @@ mod tests {
             (44_000, 9, "valid"),
             (46_000, 9, "invalid"),
         ] {
-            let how = format!("signal {signal}{PROBE_FAILED}10 s");
+            let how =
+                format!("signal {signal}, after its liveness probe had failed for up to 10 s");
             assert_eq!(verdict(ms, "n2", &how, &[]).word(), expected, "{ms}: {how}");
         }
     }
@@ -381,7 +383,7 @@ mod tests {
                     true => run.ok("db", "read", 0, "null", "1"),
                     false => run.refuse("db", "read", "answered 503"),
                 }
-                run.note(&Note::Died { node: "worker".to_owned(), how: "exit code 1".to_owned() });
+                run.note(&Note::Died { node: "worker".to_owned(), death: Death::with_code(1) });
             }
             assert_eq!(check("db", &run.history, &[]).verdict.word(), expected, "{last_exit_s}");
         }
@@ -413,7 +415,7 @@ mod tests {
     #[test]
     fn a_node_has_to_start_again_after_a_disk_error() {
         let faults = [DiskFault::transient(1, "n2".to_owned())];
-        let died = Note::Died { node: "n2".to_owned(), how: "exit code 1".to_owned() };
+        let died = Note::Died { node: "n2".to_owned(), death: Death::with_code(1) };
         let mut run = Builder::default();
         run.fault(1, FaultStep::Asked);
         run.fault(1, FaultStep::Healed);
@@ -451,9 +453,9 @@ mod tests {
                 match serde_json::from_value(what.into()) {
                     Ok(kind) => run.record(&LoggedPanic { node, time_ns, lines: vec![], kind }),
                     Err(_) if what == "leaving" => {
-                        run.note(&Note::Reached { node, place: OUTSIDE_CLUSTER.into() });
+                        run.note(&Note::Reached { node, place: "outside the cluster".into() });
                     }
-                    Err(_) => run.note(&Note::Died { node, how: what.to_owned() }),
+                    Err(_) => run.note(&Note::Died { node, death: parse_death(what) }),
                 }
             }
         }
@@ -508,7 +510,7 @@ mod tests {
 
     #[test]
     fn a_lost_host_is_not_known_to_have_crashed() {
-        assert_eq!(verdict(5000, "n1", &format!("{CONTACT_LOST}timed out"), &[]).word(), "unknown");
+        assert_eq!(verdict(5000, "n1", "contact lost: timed out", &[]).word(), "unknown");
     }
 
     #[test]

@@ -22,6 +22,7 @@ mod edit;
 mod edn;
 mod event;
 pub mod fault_action;
+pub mod fault_facts;
 pub mod fields;
 pub mod import;
 pub mod independent;

@@ -7,11 +7,14 @@
 //!   f = "phase"    value = "main"
 //!   f = "fault"    value = {"id":3,"fault":"partition","step":"asked","text":"cut n1","seen":null}
 //!   f = "leader"   value = 7 (the term)              node = "n3"
-//!   f = "died"     value = "exit code 1"             node = "n3"
+//!   f = "died"     value = {"exit":{"code":1},"how":"exit code 1"}   node = "n3"
+//!   f = "status"   value = "ready-again"             node = "n3"
 //!   f = "reached"  value = "snapshot-taken"          node = "n3"
 //! ```
 
 use super::fault_action::FaultAction;
+use super::fault_facts::FaultFacts;
+use super::model::{Death, format_1};
 use super::{Datum, Event, EventType, History, Process, Symbols, Value};
 use crate::reason::Reason;
 use serde::{Deserialize, Serialize};
@@ -74,34 +77,24 @@ impl FaultNote {
         FaultAction::deserialize(self.seen.get(FaultAction::KEY)?).ok()
     }
 
+    pub fn facts(&self) -> FaultFacts {
+        FaultFacts::of(&self.seen)
+    }
+
     /// Why the fault had no effect, if this note says that it had none.
     pub fn reason(&self) -> Option<Reason> {
-        Some(match (self.step, self.seen["reason"].as_str()) {
-            (FaultStep::Skipped | FaultStep::Indeterminate, Some(code)) => Reason::from_code(code),
-            (FaultStep::Skipped, _) => Reason::NotInjected,
-            (FaultStep::Indeterminate, _) if self.seen["system_packets"]["all"] == 0 => {
-                Reason::NoTraffic
-            }
-            _ if self.is_refuted() => Reason::KeptAnswering,
-            _ if self.missed_leader() => Reason::MissedLeader,
-            (FaultStep::Indeterminate, _) => Reason::Unconfirmed,
-            _ => return None,
+        if !matches!(self.step, FaultStep::Skipped | FaultStep::Indeterminate) {
+            return None;
+        }
+        let facts = self.facts();
+        Some(match facts.reason {
+            Some(reason) => reason,
+            None if self.step == FaultStep::Skipped => Reason::NotInjected,
+            None if facts.had_no_traffic() => Reason::NoTraffic,
+            None if facts.refuted => Reason::KeptAnswering,
+            None if facts.missed_leader => Reason::MissedLeader,
+            None => Reason::Unconfirmed,
         })
-    }
-
-    /// Whether a leader fault took effect on a random node, because no leader was known.
-    pub fn missed_leader(&self) -> bool {
-        self.step == FaultStep::Indeterminate && self.seen["missed_leader"] == true
-    }
-
-    /// Whether the fault was left out because the cluster had nothing for it, such as a leader.
-    pub fn was_left_out(&self) -> bool {
-        self.step == FaultStep::Skipped && self.seen["left_out"] == true
-    }
-
-    /// Whether this withdraws the fault's earlier confirmation: it did not reach the system.
-    pub fn is_refuted(&self) -> bool {
-        self.step == FaultStep::Indeterminate && self.seen["refuted"] == true
     }
 
     fn from_value(history: &History, value: Value) -> Option<Self> {
@@ -111,6 +104,19 @@ impl FaultNote {
         let by_tree = || serde_json::from_value(serde_json::from_str(text).ok()?).ok();
         serde_json::from_str(text).ok().or_else(by_tree)
     }
+}
+
+/// What became of a node, other than its death.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum NodeStatus {
+    /// It serves again after it had exited by itself.
+    ReadyAgain,
+    /// Something other than the run has started it.
+    RestartedBySupervisor,
+    /// It is not a member of the cluster. A spare node begins so.
+    LeftCluster,
+    JoinedCluster,
 }
 
 /// An event that is no operation.
@@ -131,8 +137,15 @@ pub enum Note {
     Died {
         /// `n3`.
         node: String,
-        /// `exit code 1`.
-        how: String,
+        /// How it ended.
+        death: Death,
+    },
+    /// A node has changed its status.
+    Status {
+        /// `n3`.
+        node: String,
+        /// The new one.
+        status: NodeStatus,
     },
     /// A node reached a place in its protocol that a good test reaches at least once.
     Reached {
@@ -153,8 +166,9 @@ impl Note {
             Self::Phase(phase) => ("phase", json(serde_json::to_value(phase)), None),
             Self::Fault(note) => ("fault", json(serde_json::to_value(note)), None),
             Self::Leader { node, term } => ("leader", Datum::Int(*term as i64), Some(node)),
-            Self::Died { node, how } => {
-                ("died", Datum::Json(Box::new(how.clone().into())), Some(node))
+            Self::Died { node, death } => ("died", json(serde_json::to_value(death)), Some(node)),
+            Self::Status { node, status } => {
+                ("status", json(serde_json::to_value(status)), Some(node))
             }
             Self::Reached { node, place } => {
                 ("reached", Datum::Json(Box::new(place.clone().into())), Some(node))
@@ -186,14 +200,24 @@ impl Note {
                 Datum::Int(term) => Some(Self::Leader { node: node()?, term: term as u64 }),
                 _ => None,
             },
-            "died" => match datum().to_json() {
-                serde_json::Value::String(how) => Some(Self::Died { node: node()?, how }),
-                _ => None,
-            },
-            "reached" => match datum().to_json() {
-                serde_json::Value::String(place) => Some(Self::Reached { node: node()?, place }),
-                _ => None,
-            },
+            "died" => {
+                let death = match datum().to_json() {
+                    serde_json::Value::String(text) => format_1::parse_death(&text),
+                    fields => serde_json::from_value(fields).ok()?,
+                };
+                Some(Self::Died { node: node()?, death })
+            }
+            "status" => {
+                let status = serde_json::from_value(datum().to_json()).ok()?;
+                Some(Self::Status { node: node()?, status })
+            }
+            "reached" => {
+                let serde_json::Value::String(place) = datum().to_json() else { return None };
+                Some(match format_1::status_of_place(&place) {
+                    Some(status) => Self::Status { node: node()?, status },
+                    None => Self::Reached { node: node()?, place },
+                })
+            }
             _ => None,
         }
     }

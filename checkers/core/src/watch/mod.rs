@@ -105,11 +105,6 @@ pub fn by_kind(history: &History, reads_are_current: bool) -> Vec<(String, Order
     find(history, &operations::parse(history), reads_are_current)
 }
 
-/// The kind of anomaly that a sentence of this check is about.
-pub fn kind_of(sentence: &str) -> &str {
-    sentence.split_once(':').map_or(sentence, |(kind, _)| kind)
-}
-
 fn find(
     history: &History,
     operations: &[Operation<'_>],

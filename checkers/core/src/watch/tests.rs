@@ -21,7 +21,7 @@ fn verdict(steps: &str, reads_are_current: bool) -> String {
     }
     let judgement = super::check("", &builder.history, reads_are_current);
     match &judgement.verdict {
-        Verdict::Invalid { evidence } => super::kind_of(evidence.sentence()),
+        Verdict::Invalid { evidence } => evidence.sentence().split(':').next().unwrap(),
         _ if judgement.has_reason(Reason::WatchStalled) => "stalled",
         other => other.word(),
     }

@@ -86,6 +86,6 @@ pub(super) fn with_alternatives(mut capabilities: Capabilities) -> Capabilities 
 }
 
 fn primitives(capabilities: &mut Capabilities) -> [&mut Result<(), String>; 7] {
-    let Capabilities { process, pause, links, clock, disk, pace, members } = capabilities;
+    let Capabilities { process, pause, links, clock, disk, pace, members, .. } = capabilities;
     [process, pause, links, clock, disk, pace, members]
 }

@@ -73,6 +73,7 @@ impl Selection {
         let mut capabilities = self.backend.capabilities();
         if let Some(why) = self.backend.lacks_power(self.argument()) {
             capabilities.disk = Err(why.to_owned());
+            capabilities.has_plain_power_failures = false;
         }
         faults::with_alternatives(capabilities)
     }

@@ -152,10 +152,10 @@ fn examine(
     let mut findings = clients.talk(Talk::all_nodes)?;
     std::thread::sleep(GOES_WITHIN.saturating_sub(ready.elapsed()));
     for NodeNews { node, what } in environment.news() {
-        if let NodeEvent::Died { how } = what {
+        if let NodeEvent::Died(death) = what {
             let cause = format!(
-                "the started process exited ({how}): a node must stay in the foreground, or faults \
-                 will miss it"
+                "the started process exited ({death}): a node must stay in the foreground, or \
+                 faults will miss it"
             );
             findings.add(node, cause, Some(cluster::log_of(run, node)));
         }

@@ -202,7 +202,7 @@ impl<C: Client> Driver<C> {
                 Some(report) = self.reports.recv() => {
                     self.recorder.note(self.clock.now_ns(), &report.note);
                     self.recorder.flush();
-                    if matches!(report.note, Note::Reached { .. }) {
+                    if matches!(report.note, Note::Status { .. }) {
                         self.unrouted_notes.push(report.note);
                     }
                 }

@@ -1,11 +1,11 @@
 //! Keeps clients away from the nodes that are not members, as service discovery would. Pure.
 
 use crate::verdict::run_checks::may_rely_on_sessions;
-use checkers_core::history::model::adapter::{JOINED_CLUSTER, LEFT_CLUSTER};
 use checkers_core::history::notes::Note;
 use harness_case::TestCase;
 use std::collections::BTreeSet;
 use targets_bundled::catalogue::Interface;
+use targets_core::environment::NodeStatus;
 use targets_core::links::NodeId;
 use workloads::generator::ThreadId;
 
@@ -32,13 +32,13 @@ impl MemberRouting {
     }
 
     pub(super) fn observe(&mut self, note: &Note) {
-        if let Note::Reached { node, place } = note
-            && [LEFT_CLUSTER, JOINED_CLUSTER].contains(&&**place)
+        if let Note::Status { node, status } = note
+            && matches!(status, NodeStatus::LeftCluster | NodeStatus::JoinedCluster)
             && let Some(node) =
                 (0..self.client_nodes).map(NodeId).find(|it| it.to_string() == *node)
         {
             self.outsiders.retain(|it| *it != node);
-            self.outsiders.extend((place == LEFT_CLUSTER).then_some(node));
+            self.outsiders.extend((*status == NodeStatus::LeftCluster).then_some(node));
             self.moved.extend(0..self.sessions);
         }
     }

@@ -8,6 +8,7 @@ use super::driver::NemesisReport;
 use super::interrupt::Interrupts;
 use super::phase_driver::Overtime;
 use crate::verdict::node_logs;
+use checkers_core::history::fault_facts::Delay;
 use checkers_core::history::notes::{FaultNote, FaultStep, Note};
 use checkers_core::service::AuditStep;
 use nemesis::engine::{self, ClusterStatus, Engine, Happened, ServiceReport, WorkerActivity};
@@ -21,6 +22,7 @@ use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 use targets_core::connections::Call;
 use targets_core::environment::Environment;
+use targets_core::environment::FaultFacts;
 use targets_core::inspection::Evaluation;
 
 use tokio::sync::oneshot;
@@ -302,16 +304,15 @@ fn follow<E: Environment>(
             {
                 continue;
             }
-            if let (Happened::Died { node, how }, Some(logs)) = (&mut happened, logs) {
+            if let (Happened::Died { node, death }, Some(logs)) = (&mut happened, logs) {
                 deaths += 1;
                 if deaths <= DEATHS_AWAITED_MAX || engine.restarts_crashed() {
                     std::thread::sleep(LOG_DELAY);
                 }
-                let lines = match engine.restarts_crashed() {
+                death.log = match engine.restarts_crashed() {
                     true => crash_logs.read(logs, *node),
                     false => node_logs::last_lines(logs, *node),
                 };
-                how.extend(lines.iter().flat_map(|line| ["\n", line]));
             }
             if let Some(heal) = &mut heal {
                 heal.failed |= may_remain(&happened);
@@ -344,8 +345,9 @@ fn mark_late_end(happened: &mut Happened, [before, now]: [Duration; 2]) {
     if let Happened::Fault { step: engine::Step::Healed, seen, .. } = happened
         && before + now > SLOW_UNDO
     {
-        seen["late_ms"] = ((before + now).as_millis() as u64).into();
-        seen["waited_for"] = if before > now { "an earlier step" } else { "its undo" }.into();
+        let late_ms = Some((before + now).as_millis() as u64);
+        let waited_for = Some(if before > now { Delay::EarlierStep } else { Delay::Undo });
+        FaultFacts { late_ms, waited_for, ..FaultFacts::default() }.add_to(seen);
     }
 }
 
@@ -354,7 +356,7 @@ fn mark_late_end(happened: &mut Happened, [before, now]: [Duration; 2]) {
 /// enough nobody sees in time that a link is healed.
 fn may_remain(what: &Happened) -> bool {
     let Happened::Fault { step: engine::Step::HealFailed, seen, .. } = what else { return false };
-    let all_serve = seen["not_serving"].as_array().is_some_and(Vec::is_empty);
+    let all_serve = FaultFacts::of(seen).not_serving.is_some_and(|nodes| nodes.is_empty());
     !all_serve || seen["links"].is_null()
 }
 
@@ -371,19 +373,18 @@ pub fn translate(happened: Happened) -> NemesisReport {
                 engine::Step::HealFailed => FaultStep::HealFailed,
             };
             let mut note = FaultNote { id, fault: name, step, text, seen };
-            if let Some(reason) =
-                note.reason().filter(|_| note.seen.is_object() || note.seen.is_null())
-            {
-                note.seen["reason"] = reason.code().into();
-            }
+            FaultFacts { reason: note.reason(), ..FaultFacts::default() }.add_to(&mut note.seen);
             NemesisReport { note: Note::Fault(note), leader: None }
         }
         Happened::Leader { node, term } => NemesisReport {
             note: Note::Leader { node: node.to_string(), term },
             leader: Some(node),
         },
-        Happened::Died { node, how } => {
-            NemesisReport { note: Note::Died { node: node.to_string(), how }, leader: None }
+        Happened::Died { node, death } => {
+            NemesisReport { note: Note::Died { node: node.to_string(), death }, leader: None }
+        }
+        Happened::Status { node, status } => {
+            NemesisReport { note: Note::Status { node: node.to_string(), status }, leader: None }
         }
         Happened::Reached { node, place } => {
             NemesisReport { note: Note::Reached { node: node.to_string(), place }, leader: None }

@@ -15,11 +15,11 @@ use super::views::Views;
 use checkers::audit::RollCall;
 use checkers_core::crashes;
 use checkers_core::history::History;
-use checkers_core::history::model::adapter::LEFT_CLUSTER;
 use checkers_core::history::notes::{Note, Phase};
 use checkers_core::service::Record;
 use harness_case::TestCase;
 use std::time::Duration;
+use targets_core::environment::NodeStatus;
 
 /// How much longer the main phase may last for kinds of faults that have not had their turn. Each
 /// of them may first have to wait for a slow system to recover.
@@ -84,7 +84,7 @@ impl<D: PhaseDriver> Run<'_, D> {
         self.record(baseline);
         for spare in self.case.spare_members() {
             let (node, now_ns) = (spare.to_string(), self.driver.now_ns());
-            self.recorder().note(now_ns, &Note::Reached { node, place: LEFT_CLUSTER.to_owned() });
+            self.recorder().note(now_ns, &Note::Status { node, status: NodeStatus::LeftCluster });
         }
         self.record(self.case.supervised(&Default::default()));
         self.record(self.case.checks().stops_on_skew.then_some(crashes::StopsOnSkew {}));

@@ -579,9 +579,8 @@ impl Stage<'_> {
                 {
                     continue;
                 }
-                (Happened::Died { node, how }, Some(servers)) => {
-                    let lines = self.crash_logs.read_text(servers.log(*node), *node);
-                    how.extend(lines.iter().flat_map(|line| ["\n", line]));
+                (Happened::Died { node, death }, Some(servers)) => {
+                    death.log = self.crash_logs.read_text(servers.log(*node), *node);
                 }
                 _ => {}
             }

@@ -107,7 +107,9 @@ pub(super) fn append_from_logs(
         let panics = output.failures.into_values().rev().flatten().filter_map(|(time, report)| {
             // Python prints an assertion that ends its main thread like one that was handled.
             let has_ended_with_it = |it: &ProcessExit| {
-                it.node == *node && it.exit != Exit::Code(0) && it.log.last() == report.lines.last()
+                it.node == *node
+                    && it.death.exit != Exit::Code(0)
+                    && it.death.log.last() == report.lines.last()
             };
             let exits = &recorded.history.model().exits;
             let kind = report

@@ -25,6 +25,14 @@ use targets_system_file::SystemConfig;
 /// What a replay depends on beside `run.json`: a value or a hash for each name.
 const DEPENDENCIES_FILE: &str = "programs.json";
 
+/// Exists if the run has failed because a node needs something that the simulator lacks.
+const UNSUPPORTED_FILE: &str = "unsupported.txt";
+
+/// Whether that is why this run has failed.
+pub fn is_unsupported(run: &RunDir) -> bool {
+    run.file(UNSUPPORTED_FILE).exists()
+}
+
 pub(super) fn store(run: &RunDir, programs: &Programs) -> Result<(), Failure> {
     let unwritten = |error| Failure::ControlLost(format!("cannot write the nodes' logs: {error}"));
     for (node, log) in (0..).map(NodeId).zip(&programs.output.logs) {
@@ -37,6 +45,9 @@ pub(super) fn store(run: &RunDir, programs: &Programs) -> Result<(), Failure> {
             "clients.log",
             targets_core::secrets::mask(&programs.output.clients_log).as_bytes(),
         )?;
+    }
+    if let Some(why) = programs.output.failure.as_ref().filter(|_| programs.output.is_unsupported) {
+        run.write(UNSUPPORTED_FILE, targets_core::secrets::mask(why).as_bytes())?;
     }
     let origin_us = ProgramOutput::EPOCH_SECONDS * 1_000_000 + programs.start_ns / 1000;
     let context = StoredContext { origin_unix_us: origin_us.cast_signed(), first_key: 0 };

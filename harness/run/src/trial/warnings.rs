@@ -384,7 +384,7 @@ fn add_incidents(found: &mut Warnings, case: &TestCase, history: &checkers_core:
     }
     for ((reason, what), all) in groups {
         let Incident { node, exit, log, ruling, .. } = &all[0];
-        let detail = exit.map(|it| &it.status).or(log.last()).map_or("", String::as_str);
+        let detail = exit.map(|it| &it.death.how).or(log.last()).map_or("", String::as_str);
         let example = screen::harmless_sentence(&format!("{node}: {detail}"));
         let is_warning = *ruling == Ruling::Warning && case.checks().enforces("crashes");
         let add = if is_warning { Warnings::warn } else { Warnings::note };

@@ -137,7 +137,7 @@ impl Crashes {
         let exit = model.exits.last().filter(|it| it.at.index == index);
         let mut undos = model.faults.iter().filter_map(|fault| fault.undos.last());
         let stays_down = exit
-            .is_some_and(|it| !self.are_restarted || it.exit == Exit::NotRestarted)
+            .is_some_and(|it| !self.are_restarted || it.death.exit == Exit::NotRestarted)
             || undos.any(|it| it.at.index == index && it.keeps_crashing);
         stays_down.then_some(())?;
         let disk_faults = run_checks::disk_faults(&self.plan, history, &self.nodes);

@@ -1,6 +1,6 @@
 //! Where a node has failed, from its log: the message, and the top of the stack.
 
-use checkers_core::history::model::adapter::reports_hang_up;
+use checkers_core::crashes::reports_hang_up;
 use harness_config::checks::Checks;
 use harness_run::verdict::crash_reports::{CrashReport, Located, ReportReader};
 use harness_run::verdict::node_logs::logs_of;

@@ -34,10 +34,10 @@ impl Observation {
         let passing_ns =
             passing_until_ns(history, crashes.iter().map(|it| it.ops[0].invoke_ns).min());
         let mut failures = checkers_core::crashes::incidents(history, &disk_faults);
-        failures.retain(|it| it.exit.is_none_or(|it| it.exit != Exit::NotRestarted));
+        failures.retain(|it| it.exit.is_none_or(|it| it.death.exit != Exit::NotRestarted));
         for failure in &mut failures {
             // A simulated node has its message after its status.
-            let cause = failure.exit.and_then(|it| it.cause.as_ref());
+            let cause = failure.exit.and_then(|it| it.death.cause.as_ref());
             failure.log.splice(..0, cause.map(|cause| format!("fatal: {cause}")));
         }
         // The power failure of a crash state is healed once the node is ready.
@@ -129,7 +129,7 @@ fn site_of(
     let is_telling = |line: &&str| exit.is_none() || !log.is_usual(line, count(failures, line));
     let lines = Vec::from_iter(lines.iter().map(String::as_str).filter(is_telling));
     let was_signalled =
-        exit.is_some_and(|it| matches!(it.exit, Exit::Signal(signal) if signal != 6));
+        exit.is_some_and(|it| matches!(it.death.exit, Exit::Signal(signal) if signal != 6));
     let of_panic = || lines.last().filter(|_| exit.is_none()).map(|line| (*line, mask_line(line)));
     let (line, former_name) = crash_site::message(&lines, was_signalled).or_else(of_panic).unzip();
     let mut reports = lines.iter().filter_map(|line| report_with(line));
@@ -139,13 +139,13 @@ fn site_of(
     let mut signature = Signature {
         anomaly: Anomaly::Crash,
         name: report.map(|it| log.name_of(it)).or(former_name.clone()),
-        exit: exit.map(|it| it.status.clone()),
+        exit: exit.map(|it| it.death.how.clone()),
         frames: frames.map(|it| harness_config::terminal::screen::harmless(it)).collect(),
         ..Signature::default()
     };
     // A fault of the processor comes without warning, so earlier lines say nothing about it.
     let needs_lines = |it: &&ProcessExit| {
-        !it.exit.is_program_error() || report.is_none() && (!was_signalled || line.is_some())
+        !it.death.exit.is_program_error() || report.is_none() && (!was_signalled || line.is_some())
     };
     if let Some(exit) = exit.filter(|_| signature.frames.is_empty()).filter(needs_lines) {
         let span_ns = final_span_ns(history, exit);
@@ -157,7 +157,9 @@ fn site_of(
         let quoted = Vec::from_iter(quoted.into_iter().filter(is_wanted));
         signature.lines = log.final_messages(&span_ns, &quoted);
         // The handler of a fatal signal may print a dump that differs each time, as Redis's does.
-        if exit.exit.is_program_error() && signature.lines.len() >= crash_site::FINAL_LINES_MAX {
+        if exit.death.exit.is_program_error()
+            && signature.lines.len() >= crash_site::FINAL_LINES_MAX
+        {
             // An ordinary error in it may be part of the text that every dump has.
             let reason = crash_site::message(&lines, true);
             let head = reason.and_then(|it| position_of(it.0)).map(|at| log.dump_head(at));
@@ -176,7 +178,8 @@ fn final_span_ns(history: &History, exit: &ProcessExit) -> RangeInclusive<u64> {
     let model = history.model();
     // A kill that has found the process gone is recorded before the exit, but has not caused it.
     let came_too_late = |kill: &FaultSpan| {
-        exit.exit != Exit::Signal(9) && kill.exits.contains(&(exit.node.clone(), exit.exit))
+        exit.death.exit != Exit::Signal(9)
+            && kill.exits.contains(&(exit.node.clone(), exit.death.exit))
     };
     let kills =
         model.faults.iter().filter(|it| it.killed.contains(&exit.node) && !came_too_late(it));
@@ -206,7 +209,8 @@ fn span_before_kill_ns(
 /// Whether the last word on a node is that it could not be started.
 fn stays_down(history: &History, name: &String) -> bool {
     let model = history.model();
-    let exits = model.exits.iter().filter(|it| it.node == *name && it.exit == Exit::NotRestarted);
+    let exits =
+        model.exits.iter().filter(|it| it.node == *name && it.death.exit == Exit::NotRestarted);
     let undos =
         model.faults.iter().flat_map(|it| &it.undos).filter(|it| it.not_serving.contains(name));
     exits.map(|it| it.at.index).chain(undos.map(|it| it.at.index)).max()

@@ -187,8 +187,8 @@ impl Observation {
 
     fn has_lost_a_node(&self) -> bool {
         let Some(model) = self.history.as_ref().map(History::model) else { return false };
-        let mut exits = model.exits.iter().filter(|it| !it.is_outside_cluster);
-        exits.any(|it| !self.case.spec.restart_crashed || it.exit == Exit::NotRestarted)
+        let mut exits = model.exits.iter().filter(|it| !it.death.is_outside_cluster);
+        exits.any(|it| !self.case.spec.restart_crashed || it.death.exit == Exit::NotRestarted)
             || model.faults.iter().flat_map(|it| &it.undos).any(|it| !it.not_serving.is_empty())
     }
 }

@@ -318,6 +318,16 @@ impl<'a> Runner<'a> {
                     format!("{why}\nsee {}", harness_config::terminal::shell::path(&store)),
                 );
             }
+            // The path that the simulator lacks may be the one with the bug.
+            Err(AttemptError::Failed(why))
+                if phase == Phase::Search
+                    && RunDir::all(&store)
+                        .iter()
+                        .any(harness_run::trial::programs::is_unsupported) =>
+            {
+                self.halt(Ending::Unknown, why.clone());
+                drop(std::fs::remove_dir_all(&store));
+            }
             Err(AttemptError::Interrupted)
                 if phase == Phase::Search
                     && (self.cancelled)()

@@ -402,10 +402,6 @@ impl Search<'_> {
                     let text = format!("{FAILURES_MAX} cases in a row could not run: {why}");
                     self.fail(Failure::SetUp(text));
                 }
-                // The path that the simulator lacks may be the one with the bug.
-                if why.contains(ProgramOutput::CANNOT_BE_SIMULATED) {
-                    self.runner.halt(Ending::Unknown, why.clone());
-                }
                 let why = why.lines().next().unwrap_or_default().to_owned();
                 // Without a cost, its row would get every turn.
                 let mut observed = Observation::without_history(case, CaseOutcome::Unknown(why));

@@ -120,7 +120,6 @@ impl Tally {
 
 /// The first reason without its numbers: `fault # (kill-leader) was skipped: ...`.
 fn kind(why: &str) -> String {
-    let why = why.strip_prefix("vacuous: ").unwrap_or(why);
     let why = why.split(';').next().unwrap_or_default();
     let mut kind = String::new();
     let mut digits = false;
@@ -144,7 +143,7 @@ mod tests {
 
     #[test]
     fn reasons_are_counted_by_kind_and_never_grow_without_bound() {
-        assert_eq!(kind("vacuous: fault 12 (jam-node) was skipped: n3; x"), {
+        assert_eq!(kind("fault 12 (jam-node) was skipped: n3; x"), {
             "fault # (jam-node) was skipped: n#"
         });
         let mut tally = Tally::default();

@@ -62,7 +62,7 @@ pub struct ReadAs {
 pub struct Loaded {
     /// What was read.
     pub reading: Reading,
-    /// What the file lacks, and how what it left open was understood.
+    /// A sentence if the file is torn, and then one for each remark of the reading.
     pub notes: Vec<String>,
     /// How it was written.
     pub format: Format,

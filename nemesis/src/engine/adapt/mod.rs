@@ -23,6 +23,7 @@ use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 use target::Obstacle;
 use targets_core::environment::Environment;
+use targets_core::environment::FaultFacts;
 use targets_core::links::{Endpoint, NodeId};
 use targets_core::persistence::DiskRequest;
 use targets_core::vec_map::VecMap;
@@ -321,7 +322,7 @@ impl Schedule {
                 Step::Indeterminate => {
                     self.effective.remove(id);
                     let layer = fault.planned.does.layer(cluster.environment.nodes());
-                    let idle = layer.iter().filter(|_| seen["system_packets"]["all"] == 0);
+                    let idle = layer.iter().filter(|_| FaultFacts::of(seen).had_no_traffic());
                     let links = idle.flat_map(targets_core::links::LinkMatrix::touched);
                     self.idle_links.extend(links.map(|(from, to, _)| (from, to)));
                 }
@@ -339,7 +340,8 @@ impl Schedule {
 fn give_up_queued(cluster: &mut Cluster, fault: Queued, obstacle: Obstacle) {
     // The history has the outcome of the first attempt.
     if !fault.is_retry {
-        let seen = json!({ "left_out": obstacle != Obstacle::Hidden, "reason": obstacle.reason() });
+        let left_out = obstacle != Obstacle::Hidden;
+        let seen = FaultFacts { left_out, ..FaultFacts::omission(obstacle.reason()) }.to_evidence();
         let refusal = Skip { text: obstacle.to_string(), seen };
         begin_planned(cluster, fault.planned, Value::Null, Some(refusal));
     }

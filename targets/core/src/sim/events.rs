@@ -2,6 +2,7 @@
 
 use super::World;
 use super::queue::What;
+use crate::environment::Death;
 use crate::events::{Event, EventHub, FileOperation, HeldOperation};
 use crate::links::NodeId;
 use crate::protocol::Protocol;
@@ -71,7 +72,7 @@ impl<P: Protocol> World<P> {
                 Some(false) if write.reported_events == 2 => return true,
                 Some(false) => {}
                 Some(true) => {
-                    self.die(at, "exit code 1: input/output error".to_owned());
+                    self.die(at, Death::with_code(1).because("input/output error"));
                     return false;
                 }
                 None => {

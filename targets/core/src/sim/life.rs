@@ -3,6 +3,7 @@
 use super::World;
 use super::node::Activity;
 use super::queue::What;
+use crate::environment::Death;
 use crate::environment::{EnvironmentError, NodeEvent, NodeNews, ProcessSeen};
 use crate::links::NodeId;
 use crate::protocol::{Input, Protocol};
@@ -35,7 +36,7 @@ impl<P: Protocol> World<P> {
         let records = match self.disks.read(id) {
             Ok(records) => records,
             Err(why) => {
-                self.die(at, format!("exit code 1: {why}"));
+                self.die(at, Death::with_code(1).because(why.clone()));
                 return;
             }
         };
@@ -58,26 +59,26 @@ impl<P: Protocol> World<P> {
                 return Err(failed("kill", node.id, "it has never been started"));
             }
         } else {
-            self.fall(at, "signal 9".to_owned());
+            self.fall(at, Death::killed());
         }
-        Ok(ProcessSeen::Gone { how: self.nodes[at].how_gone.clone() })
+        Ok(ProcessSeen::Gone(self.nodes[at].death.clone()))
     }
 
     /// A node ends itself.
-    pub(super) fn die(&mut self, at: usize, how: String) {
-        self.fall(at, how.clone());
-        self.tell(at, NodeEvent::Died { how });
+    pub(super) fn die(&mut self, at: usize, death: Death) {
+        self.fall(at, death.clone());
+        self.tell(at, NodeEvent::Died(death));
     }
 
     /// A node's process is gone: its memory at once, its connections as soon as their other ends
     /// hear of it, and of its disk what the disk says.
-    fn fall(&mut self, at: usize, how: String) {
+    fn fall(&mut self, at: usize, death: Death) {
         let id = NodeId(at as u8);
-        self.traces(|tracer, now_ns| tracer.gone(now_ns, id, &how));
+        self.traces(|tracer, now_ns| tracer.gone(now_ns, id, &death));
         self.hub().into_iter().for_each(|hub| hub.abandon(id, |_| {}));
         let node = &mut self.nodes[at];
         node.forget();
-        node.how_gone = how;
+        node.death = death;
         for place in self.disks.crash(id) {
             self.places.count(place);
             self.traces(|tracer, now_ns| tracer.node(now_ns, id, format_args!("{place}")));

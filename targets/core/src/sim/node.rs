@@ -10,6 +10,7 @@
 //! ```
 
 use super::queue::Ticket;
+use crate::environment::Death;
 use crate::links::NodeId;
 use crate::node_clock::SimulatedClocks;
 use crate::protocol::{Effect, Protocol, RequestId};
@@ -78,7 +79,7 @@ pub(super) struct Node<P: Protocol> {
     pub(super) step_us: u32,
     pub(super) starts: i32,
     /// How it died.
-    pub(super) how_gone: String,
+    pub(super) death: Death,
 }
 
 impl<P: Protocol> Node<P> {
@@ -105,7 +106,7 @@ impl<P: Protocol> Node<P> {
             clocks: SimulatedClocks::default(),
             step_us: 0,
             starts: 0,
-            how_gone: String::new(),
+            death: Death::without_status("never started"),
         }
     }
 

@@ -1,6 +1,7 @@
 //! The trace of a window of a run, for people who look at it. Nothing of this is done, and no text
 //! is made, unless a trace was asked for and the window is open.
 
+use crate::environment::Death;
 use crate::links::NodeId;
 use checkers_core::history::trace::{Trace, TraceEvent, Traced};
 use std::collections::BTreeSet;
@@ -95,9 +96,9 @@ impl Tracer {
     }
 
     /// A node is gone: whatever state it has next is worth to be written down.
-    pub fn gone(&mut self, now_ns: u64, node: NodeId, how: &str) {
+    pub fn gone(&mut self, now_ns: u64, node: NodeId, death: &Death) {
         self.states[usize::from(node.0)].clear();
-        self.node(now_ns, node, format_args!("gone: {how}"));
+        self.node(now_ns, node, format_args!("gone: {death}"));
     }
 
     /// A node does or suffers something.

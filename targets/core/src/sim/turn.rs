@@ -17,6 +17,7 @@ use super::disk::{Begun, Write};
 use super::network::Transport;
 use super::node::{Activity, Wake};
 use super::queue::{Ticket, What};
+use crate::environment::Death;
 use crate::environment::NodeEvent;
 use crate::links::NodeId;
 use crate::protocol::{Context, Effect, Input, Note, Protocol, RequestId};
@@ -229,7 +230,7 @@ impl<P: Protocol> World<P> {
                     self.hold(at, held_behind);
                 }
             }
-            Begun::Fails { why } => self.die(at, format!("exit code 1: {why}")),
+            Begun::Fails { why } => self.die(at, Death::with_code(1).because(why.to_string())),
         }
     }
 

@@ -2,6 +2,7 @@
 
 use super::names::NameFile;
 use super::shell::{LocalShell, NodeCommand, NodeShell};
+use crate::cluster::CommandError;
 use crate::nursery::{self, Nursery};
 use nix::sched::{CloneFlags, setns};
 use std::io;
@@ -65,10 +66,15 @@ impl NodeShell for ControllerShell {
         &self,
         command: &NodeCommand,
         cancelled: &dyn Fn() -> bool,
-    ) -> (Result<(), String>, String) {
+    ) -> (Result<(), CommandError>, String) {
         let nursery = match self.open_nursery() {
             Ok(nursery) => Arc::new(nursery),
-            Err(error) => return (Err(format!("cannot start a command: {error}")), String::new()),
+            Err(error) => {
+                return (
+                    Err(CommandError::NotRun(format!("cannot start a command: {error}"))),
+                    String::new(),
+                );
+            }
         };
         let shell = LocalShell {
             directory: command.directory.clone(),

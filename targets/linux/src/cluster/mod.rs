@@ -39,13 +39,12 @@ pub use crate::disk::recording_time_ns;
 pub use clients_network::ClientsNetwork;
 pub use log::{LOG_GAP, stamped_log, without_stamp};
 pub use log_watch::LogWatch;
-pub use shell::{NodeCommand, NodeShell};
+pub use shell::{CommandError, NodeCommand, NodeShell};
 pub use spec::{ClusterError, ClusterSpec, NODES_MAX, NodeFile, NodeLocation, NodeSpec};
 
 use crate::child_watch::ChildWatch;
 use crate::clock::Which;
 use crate::nursery::{self, Nursery};
-use checkers_core::history::model::Exit;
 use checkers_core::sorting::SharedSort;
 use members::Asker;
 use names::NameFile;
@@ -63,6 +62,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 use targets_core::address_book::AddressBook;
 use targets_core::connections::{ConnectionFault, Hits, InterceptionState};
+use targets_core::environment::Death;
 use targets_core::environment::{
     Capabilities, Clock, Crossing, Disk, Environment, EnvironmentError, LinkCounters, LinkSeen,
     MemberChange, NodeEvent, NodeNews, ProcessSeen, Slowdown,
@@ -201,7 +201,7 @@ pub struct RealCluster {
     members: Option<Asker>,
     names: Option<NameFile>,
     /// The nodes that were asked to stop, with how each has ended once it has.
-    stopping: VecMap<NodeId, Option<String>>,
+    stopping: VecMap<NodeId, Option<Death>>,
     events: Option<(Arc<EventHub>, Vec<LogWatch>)>,
     code: code::CodeTracing,
     child_watch: Option<ChildWatch>,
@@ -443,19 +443,16 @@ impl RealCluster {
             if let (exits, Some(watch)) = (node.take_child_exits(), &self.child_watch) {
                 exits.into_iter().for_each(|exit| watch.add_exit(id, exit));
             }
-            if let Some(death) = node.death() {
+            if let Some(mut death) = node.death() {
                 lost.push(id);
-                if let (Some(ended @ None), NodeEvent::Died { how }) =
-                    (self.stopping.get_mut(&id), &death)
-                {
-                    *ended = Some(how.clone());
-                    if !Exit::parse(how).is_program_error() {
+                if let Some(ended @ None) = self.stopping.get_mut(&id) {
+                    *ended = Some(death.clone());
+                    if !death.exit.is_program_error() {
                         continue;
                     }
                 }
-                for news in self.code.suspicion(id, &death).into_iter().chain([death]) {
-                    self.desk.add(id, node.generation(), news);
-                }
+                death.is_tracer_suspected = self.code.is_suspected_of(id, death.exit);
+                self.desk.add(id, node.generation(), NodeEvent::Died(death));
             }
         }
         for node in lost {
@@ -581,7 +578,7 @@ impl Environment for RealCluster {
         self.nodes.get(usize::from(node.0))?.container_name()
     }
 
-    fn has_stopped(&mut self, node: NodeId) -> Option<String> {
+    fn has_stopped(&mut self, node: NodeId) -> Option<Death> {
         self.notice_deaths();
         self.stopping.get(&node)?.as_ref()?;
         self.stopping.remove(&node)?

@@ -73,7 +73,7 @@ impl NewsDesk {
             state.lost += 1;
             return;
         }
-        if let NodeEvent::Died { .. } = what {
+        if let NodeEvent::Died(_) = what {
             // Its last words may still come.
             state.generations[usize::from(node.0)] = NOBODY;
         }

@@ -35,7 +35,8 @@ use std::process::{Command, Stdio};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 use targets_core::child_exits::ChildExit;
-use targets_core::environment::{Clock, Disk, EnvironmentError, NodeEvent, ProcessSeen};
+use targets_core::environment::Death;
+use targets_core::environment::{Clock, Disk, EnvironmentError, ProcessSeen};
 use targets_core::links::NodeId;
 use targets_core::node::LOSES_POWER;
 use targets_core::node_settings::{NodeSettings, SETTINGS_VARIABLE, settings_variable};
@@ -146,7 +147,7 @@ pub trait Place: std::fmt::Debug + Send {
     fn resume(&mut self) -> Result<ProcessSeen, EnvironmentError>;
 
     /// Whether the node has died by itself since this was last asked, and how.
-    fn death(&mut self) -> Option<NodeEvent>;
+    fn death(&mut self) -> Option<Death>;
 
     /// Lets the node's clocks go like this, also when it is started again.
     fn set_clock(&mut self, which: Which, clock: &Clock) -> Result<(), EnvironmentError>;
@@ -248,7 +249,7 @@ pub struct Node {
     /// Present with the disk, because only then can the node lose power.
     memory: Option<Arc<SharedMemory>>,
     state: State,
-    how_gone: String,
+    death: Death,
     /// Counts starts, so that the last words of one process are not taken for its successor's.
     generation: u64,
     log: Option<Copying>,
@@ -263,7 +264,7 @@ impl Node {
         program: Arc<Program>,
         nursery: Arc<Nursery>,
     ) -> Self {
-        let (state, how_gone) = (State::Never, String::new());
+        let (state, death) = (State::Never, Death::without_status("never started"));
         Self {
             id,
             folder,
@@ -276,7 +277,7 @@ impl Node {
             disk: None,
             memory: None,
             state,
-            how_gone,
+            death,
             generation: 0,
             log: None,
         }
@@ -349,14 +350,14 @@ impl Node {
         }
     }
 
-    fn bury(&mut self, status: WaitStatus) -> String {
-        self.how_gone = match status {
-            WaitStatus::Exited(_, code) => format!("exit code {code}"),
-            WaitStatus::Signaled(_, signal, _) => format!("signal {}", signal as i32),
-            other => format!("{other:?}"),
+    fn bury(&mut self, status: WaitStatus) -> Death {
+        self.death = match status {
+            WaitStatus::Exited(_, code) => Death::with_code(code),
+            WaitStatus::Signaled(_, signal, _) => Death::by_signal(signal as i32),
+            other => Death::without_status(format!("{other:?}")),
         };
         self.state = State::Gone;
-        self.how_gone.clone()
+        self.death.clone()
     }
 
     fn drain_log(&mut self) {
@@ -498,14 +499,14 @@ impl Place for Node {
         let Some(pid) = self.pid() else {
             return match self.state {
                 State::Never => Err(self.failed("kill", "it has never been started")),
-                _ => Ok(ProcessSeen::Gone { how: self.how_gone.clone() }),
+                _ => Ok(ProcessSeen::Gone(self.death.clone())),
             };
         };
         // ESRCH cannot be: the process is ours and has not been waited for.
         let _ = kill(pid, Signal::SIGKILL);
         let status = self.await_status("kill", pid, WaitPidFlag::WEXITED)?;
         self.with_relatives("kill", pid, Signal::SIGKILL)?;
-        Ok(ProcessSeen::Gone { how: self.bury(status) })
+        Ok(ProcessSeen::Gone(self.bury(status)))
     }
 
     fn terminate(&mut self) -> Result<(), EnvironmentError> {
@@ -569,7 +570,7 @@ impl Place for Node {
         Ok(ProcessSeen::Started { pid: pid.as_raw() })
     }
 
-    fn death(&mut self) -> Option<NodeEvent> {
+    fn death(&mut self) -> Option<Death> {
         let pid = self.pid()?;
         let flags = WaitPidFlag::WEXITED | WaitPidFlag::WNOHANG;
         let status = waitid(Id::Pid(pid), flags).ok()?;
@@ -579,7 +580,7 @@ impl Place for Node {
         // What it leaves behind would be in its successor's way.
         let _ = self.with_relatives("bury", pid, Signal::SIGKILL);
         self.drain_log();
-        Some(NodeEvent::Died { how: self.bury(status) })
+        Some(self.bury(status))
     }
 
     fn let_go(&mut self) {

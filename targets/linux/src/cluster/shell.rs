@@ -33,20 +33,51 @@ pub struct NodeCommand {
     pub timeout: Duration,
 }
 
+/// Why a command on a node did not succeed.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error, serde::Serialize, serde::Deserialize)]
+pub enum CommandError {
+    #[error("exit code {0}")]
+    Code(i64),
+    #[error("signal {0}")]
+    Signal(i32),
+    #[error("timed out after {0:?}")]
+    TimedOut(Duration),
+    #[error("interrupted")]
+    Interrupted,
+    /// It could not be started, or its end was not seen.
+    #[error("{0}")]
+    NotRun(String),
+}
+
+impl CommandError {
+    pub fn not_run(why: impl std::fmt::Display) -> Self {
+        Self::NotRun(why.to_string())
+    }
+
+    /// The result of a command that has ended with this status.
+    pub fn check(status: std::process::ExitStatus) -> Result<(), Self> {
+        match status.code() {
+            Some(0) => Ok(()),
+            Some(code) => Err(Self::Code(code.into())),
+            None => Err(Self::Signal(status.signal().unwrap_or(0))),
+        }
+    }
+}
+
 impl NodeCommand {
     /// Polls until `poll` has the result, the timeout passes, or the command is `cancelled`.
     pub fn await_result(
         &self,
         cancelled: &dyn Fn() -> bool,
-        mut poll: impl FnMut() -> Option<Result<(), String>>,
-    ) -> Result<Result<(), String>, String> {
+        mut poll: impl FnMut() -> Option<Result<(), CommandError>>,
+    ) -> Result<Result<(), CommandError>, CommandError> {
         let began = Instant::now();
         loop {
             match poll() {
                 Some(result) => return Ok(result),
-                None if cancelled() => return Err("interrupted".to_owned()),
+                None if cancelled() => return Err(CommandError::Interrupted),
                 None if began.elapsed() > self.timeout => {
-                    return Err(format!("timed out after {:?}", self.timeout));
+                    return Err(CommandError::TimedOut(self.timeout));
                 }
                 None => std::thread::sleep(POLL_EVERY),
             }
@@ -70,7 +101,7 @@ pub trait NodeShell: std::fmt::Debug + Send + Sync {
         &self,
         command: &NodeCommand,
         cancelled: &dyn Fn() -> bool,
-    ) -> (Result<(), String>, String);
+    ) -> (Result<(), CommandError>, String);
 
     /// What `{data}` stands for there.
     fn data_directory(&self) -> String;
@@ -80,7 +111,7 @@ pub trait NodeShell: std::fmt::Debug + Send + Sync {
         &self,
         command: &NodeCommand,
         cancelled: &dyn Fn() -> bool,
-    ) -> (Result<(), String>, String) {
+    ) -> (Result<(), CommandError>, String) {
         self.run(command, cancelled)
     }
 
@@ -172,11 +203,12 @@ impl LocalShell {
         wanted: &NodeCommand,
         cancelled: &dyn Fn() -> bool,
         mut output: OutputTail,
-    ) -> Result<(), String> {
-        let (program, arguments) = wanted.words.split_first().ok_or("no command given")?;
+    ) -> Result<(), CommandError> {
+        let (program, arguments) =
+            wanted.words.split_first().ok_or_else(|| CommandError::not_run("no command given"))?;
         let failed = |error: io::Error| {
             targets_core::shortage::note(&error, "starting a command");
-            format!("cannot start {program}: {error}")
+            CommandError::NotRun(format!("cannot start {program}: {error}"))
         };
         let path =
             if program.contains('/') { wanted.directory.join(program) } else { program.into() };
@@ -195,18 +227,17 @@ impl LocalShell {
         });
         follow(&mut command, None, self.disk.clone()).map_err(failed)?;
         crate::descriptor_limit::restore_for(&mut command);
-        let nursery = self.nursery.upgrade().ok_or("the cluster has shut down")?;
+        let nursery = self
+            .nursery
+            .upgrade()
+            .ok_or_else(|| CommandError::not_run("the cluster has shut down"))?;
         let mut child = nursery.run(move || command.spawn()).flatten().map_err(failed)?;
         drop(nursery);
         let copy = move || drop(io::copy(&mut reader, &mut output));
         let copying = super::log::Copying::spawn("command", copy);
         let ended = wanted.await_result(cancelled, || match child.try_wait() {
-            Ok(status) => status.map(|status| match (status.code(), status.signal()) {
-                (Some(0), _) => Ok(()),
-                (Some(code), _) => Err(format!("exit code {code}")),
-                (None, signal) => Err(format!("signal {}", signal.unwrap_or(0))),
-            }),
-            Err(error) => Some(Err(error.to_string())),
+            Ok(status) => status.map(CommandError::check),
+            Err(error) => Some(Err(CommandError::not_run(error))),
         });
         if ended.is_err() {
             // It has not been waited for, so the id is still its own.
@@ -223,7 +254,7 @@ impl NodeShell for LocalShell {
         &self,
         command: &NodeCommand,
         cancelled: &dyn Fn() -> bool,
-    ) -> (Result<(), String>, String) {
+    ) -> (Result<(), CommandError>, String) {
         let output = OutputTail::default();
         (self.execute(command, cancelled, output.clone()), output.text())
     }

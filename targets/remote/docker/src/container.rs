@@ -15,12 +15,13 @@ use crate::project::Volume;
 use crate::recipe::{FOLDER_INSIDE, Recipe};
 use crate::shell::ContainerShell;
 use crate::{compose, gate};
-use checkers_core::crashes::KILLED_AGAIN;
 use serde_json::Value;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::mpsc::{Receiver, RecvTimeoutError, TryRecvError, channel};
 use std::time::{Duration, Instant};
+use targets_core::environment::Death;
+use targets_core::environment::Exit;
 use targets_core::environment::{Clock, Disk, EnvironmentError, NodeEvent, ProcessSeen};
 use targets_core::links::NodeId;
 use targets_core::persistence::Survivors;
@@ -56,7 +57,7 @@ pub(crate) struct Container {
     folder: PathBuf,
     /// The exit code of the running node will come from here; nothing if it does not run.
     exit: Option<Receiver<i64>>,
-    how_gone: String,
+    death: Death,
     generation: u64,
     wanted: Wanted,
     origin: Origin,
@@ -126,7 +127,7 @@ impl Container {
             container,
             folder,
             exit: None,
-            how_gone: String::new(),
+            death: Death::without_status("never started"),
             generation: 0,
             wanted: Wanted::BeDead,
             origin,
@@ -215,14 +216,14 @@ impl Container {
         })
     }
 
-    fn bury(&mut self, code: i64) -> String {
+    fn bury(&mut self, code: i64) -> Death {
         self.exit = None;
-        self.how_gone = match code {
+        self.death = match code {
             // As shells say it of a process that a signal has ended.
-            129..=192 => format!("signal {}", code - 128),
-            code => format!("exit code {code}"),
+            129..=192 => Death::by_signal(code as i32 - 128),
+            code => Death::with_code(code as i32),
         };
-        self.how_gone.clone()
+        self.death.clone()
     }
 }
 
@@ -283,14 +284,14 @@ impl Place for Container {
         let Some(exit) = self.exit.take() else {
             return match self.generation {
                 0 => Err(self.failed("kill", &"it has never been started")),
-                _ => Ok(ProcessSeen::Gone { how: self.how_gone.clone() }),
+                _ => Ok(ProcessSeen::Gone(self.death.clone())),
             };
         };
         self.wanted = Wanted::BeDead;
         let killed = self.act("kill", "kill");
         match exit.recv_timeout(DEATH_WAIT) {
-            Ok(code) => Ok(ProcessSeen::Gone { how: self.bury(code) }),
-            Err(RecvTimeoutError::Disconnected) => Ok(ProcessSeen::Gone { how: self.bury(137) }),
+            Ok(code) => Ok(ProcessSeen::Gone(self.bury(code))),
+            Err(RecvTimeoutError::Disconnected) => Ok(ProcessSeen::Gone(self.bury(137))),
             Err(RecvTimeoutError::Timeout) => {
                 self.exit = Some(exit);
                 killed?;
@@ -459,14 +460,14 @@ impl Place for Container {
         self.clocks.remark()
     }
 
-    fn death(&mut self) -> Option<NodeEvent> {
+    fn death(&mut self) -> Option<Death> {
         let code = match self.exit.as_ref()?.try_recv() {
             Ok(code) => code,
             Err(TryRecvError::Empty) => return None,
             Err(TryRecvError::Disconnected) => 137,
         };
         self.drain_log();
-        Some(NodeEvent::Died { how: self.bury(code) })
+        Some(self.bury(code))
     }
 
     fn look_after(&mut self, desk: &Arc<NewsDesk>) -> bool {
@@ -477,9 +478,9 @@ impl Place for Container {
         match self.wanted {
             Wanted::Stop if state.pid == self.pid => false,
             Wanted::BeDead | Wanted::Stop => {
-                let again = self.act("kill", "kill").map_or_else(|e| e.to_string(), |()| "".into());
-                let how = format!("{KILLED_AGAIN} while a fault held it down {again}");
-                let died = NodeEvent::Died { how: how.trim_end().to_owned() };
+                let cause = self.act("kill", "kill").err().map(|error| error.to_string());
+                let how = "others had started it while a fault held it down";
+                let died = NodeEvent::Died(Death { cause, ..Death::new(Exit::Replaced, how) });
                 desk.add(self.id, self.generation, died);
                 false
             }
@@ -494,7 +495,7 @@ impl Place for Container {
                 if let Some(exit) = self.exit.take() {
                     let code = exit.recv_timeout(DEATH_WAIT).unwrap_or(137);
                     self.drain_log();
-                    let died = NodeEvent::Died { how: self.bury(code) };
+                    let died = NodeEvent::Died(self.bury(code));
                     desk.add(self.id, self.generation, died);
                 }
                 // What cannot be taken up now is looked at again when it does anything else.

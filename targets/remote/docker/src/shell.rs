@@ -8,6 +8,7 @@ use nix::unistd::Pid;
 use serde_json::json;
 use std::sync::mpsc::Receiver;
 use std::time::Duration;
+use targets_linux::cluster::CommandError;
 use targets_linux::cluster::shell::{NodeCommand, NodeShell, OutputTail};
 
 /// How long the undo of a fault may take when its run is gone.
@@ -56,7 +57,7 @@ impl ContainerShell {
         command: &NodeCommand,
         cancelled: &dyn Fn() -> bool,
         mut output: OutputTail,
-    ) -> Result<(), String> {
+    ) -> Result<(), CommandError> {
         let environment: Vec<_> =
             command.environment.iter().map(|(it, value)| format!("{it}={value}")).collect();
         let mut spec = json!({ "Env": environment, "Cmd": command.words });
@@ -65,18 +66,18 @@ impl ContainerShell {
         }
         let created = Execution::of(&self.engine, &self.container, spec);
         let execution = created
-            .map_err(|error| error.to_string())?
-            .ok_or("its container is stopped or paused")?;
+            .map_err(CommandError::not_run)?
+            .ok_or_else(|| CommandError::not_run("its container is stopped or paused"))?;
         let (running, (sender, ended)) = (execution.clone(), std::sync::mpsc::channel());
         targets_core::threads::spawn("command", move || sender.send(running.run(&mut output)));
         let result = command.await_result(cancelled, || {
             Some(match ended.try_recv().ok()? {
                 Ok(Ended::Exited(0)) => Ok(()),
-                Ok(Ended::Exited(code)) => Err(format!("exit code {code}")),
+                Ok(Ended::Exited(code)) => Err(CommandError::Code(code)),
                 Ok(Ended::NeverBegan | Ended::CutOff) => {
-                    Err("its container was stopped".to_owned())
+                    Err(CommandError::not_run("its container was stopped"))
                 }
-                Err(error) => Err(error.to_string()),
+                Err(error) => Err(CommandError::not_run(error)),
             })
         });
         // Only the controller shares the engine's process ids.
@@ -93,7 +94,7 @@ impl NodeShell for ContainerShell {
         &self,
         command: &NodeCommand,
         cancelled: &dyn Fn() -> bool,
-    ) -> (Result<(), String>, String) {
+    ) -> (Result<(), CommandError>, String) {
         let output = OutputTail::default();
         (self.execute(command, cancelled, output.clone()), output.text())
     }
@@ -102,20 +103,20 @@ impl NodeShell for ContainerShell {
         &self,
         command: &NodeCommand,
         cancelled: &dyn Fn() -> bool,
-    ) -> (Result<(), String>, String) {
+    ) -> (Result<(), CommandError>, String) {
         let (output, name) = (OutputTail::default(), format!("{}-command", self.container));
         let helper = match self.create_helper(&name, command) {
             Ok(helper) => helper,
-            Err(error) => return (Err(error.to_string()), String::new()),
+            Err(error) => return (Err(CommandError::not_run(error)), String::new()),
         };
-        let ended = self.start_helper(&helper, output.clone()).map_err(|it| it.to_string());
+        let ended = self.start_helper(&helper, output.clone()).map_err(CommandError::not_run);
         let result = ended.and_then(|ended| {
             command.await_result(cancelled, || match ended.try_recv().ok()? {
                 0 => Some(Ok(())),
-                code => Some(Err(format!("exit code {code}"))),
+                code => Some(Err(CommandError::Code(code))),
             })?
         });
-        let removed = self.engine.remove(&helper).map_err(|error| error.to_string());
+        let removed = self.engine.remove(&helper).map_err(CommandError::not_run);
         (result.and(removed), output.text())
     }
 
@@ -147,7 +148,7 @@ pub fn undo_in_container(container: &str, words: &[String]) -> Result<bool, Stri
         data_directory: None,
         outlives_run: true,
     };
-    shell.run(&command, &|| false).0.map(|()| true)
+    shell.run(&command, &|| false).0.map(|()| true).map_err(|error| error.to_string())
 }
 
 fn fill_variables(word: &str) -> Result<String, String> {

@@ -14,11 +14,11 @@ use super::relay::{PortForward, Route};
 use super::selector::SelectedPod;
 use super::shared::{Expected, PodNode, Shared, lock};
 use super::tunnel::Tunnel;
-use checkers_core::history::model::adapter::PROBE_FAILED;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
-use targets_core::environment::{CONTACT_LOST, Clock, NodeEvent, SUPERVISOR_RESTART};
+use targets_core::environment::Death;
+use targets_core::environment::{Clock, NodeEvent};
 use targets_core::protocol::Note;
 use targets_linux::clock::Which;
 use targets_ssh::LEASE;
@@ -112,8 +112,8 @@ impl Follower {
         while !self.shared.is_closed() {
             if let Err(why) = self.step() {
                 let mut state = self.node.state();
-                let how = format!("{CONTACT_LOST}{why}; its faults end within {LEASE:?}");
-                state.events.push_back(NodeEvent::Died { how });
+                let death = Death::contact_lost(format!("{why}; its faults end within {LEASE:?}"));
+                state.events.push_back(NodeEvent::Died(death));
                 (state.lost, state.is_serving) = (Some(why), false);
                 break;
             }
@@ -205,9 +205,7 @@ impl Follower {
     fn note_start(&mut self, instance: Instance) {
         let mut state = self.node.state();
         state.instance = Some(instance);
-        state
-            .events
-            .push_back(NodeEvent::Note(Note::Sometimes { place: SUPERVISOR_RESTART.into() }));
+        state.events.push_back(NodeEvent::RestartedBySupervisor);
         (self.down_since, self.failures) = (None, 0);
     }
 
@@ -223,25 +221,28 @@ impl Follower {
         (self.down_since, self.disconnected_since) = (Some(Instant::now()), None);
         self.ended.clone_from(&ended.id);
         let pod = pod.filter(|pod| pod.uid() == ended.uid);
-        let how = match (expected, pod.filter(|pod| !pod.is_terminating() && !pod.has_ended())) {
+        let death = match (expected, pod.filter(|pod| !pod.is_terminating() && !pod.has_ended())) {
             (Some(Expected::Kill), _) => return Ok(()),
-            (Some(Expected::Stop | Expected::Deletion), _) => {
-                pod.map_or("deleted".to_owned(), |it| exit_of(it, &self.node.selected.container))
-            }
+            (Some(Expected::Stop | Expected::Deletion), _) => pod
+                .map_or(Death::without_status("deleted"), |it| {
+                    exit_of(it, &self.node.selected.container)
+                }),
             (None, Some(pod)) => self.cause_of_death(pod),
             (None, None) => return Err(format!("the pod {} was evicted or deleted", ended.pod)),
         };
-        self.node.state().events.push_back(NodeEvent::Died { how });
+        self.node.state().events.push_back(NodeEvent::Died(death));
         Ok(())
     }
 
-    fn cause_of_death(&self, pod: &Pod) -> String {
+    fn cause_of_death(&self, pod: &Pod) -> Death {
         let container = &self.node.selected.container;
         let exit = exit_of(pod, container);
         if !probes::has_killed(&self.shared.kubectl, pod, container) {
             return exit;
         }
-        format!("{exit}{PROBE_FAILED}{} s", probes::seconds_until_kill(pod, container))
+        let seconds = probes::seconds_until_kill(pod, container);
+        let how = format!("{exit}, after its liveness probe had failed for up to {seconds} s");
+        Death { how, probe_failed_for_s: Some(seconds), ..exit }
     }
 
     /// A container may also crash so quickly that it is never seen running.
@@ -255,8 +256,8 @@ impl Follower {
         {
             let next = pod.status(container)["restartCount"].as_u64().unwrap_or(0) + 1;
             self.log.iter_mut().for_each(|log| log.catch_up(pod.name(), pod.uid(), next));
-            let how = exit_of(pod, container);
-            self.node.state().events.push_back(NodeEvent::Died { how });
+            let death = exit_of(pod, container);
+            self.node.state().events.push_back(NodeEvent::Died(death));
             self.down_since = Some(Instant::now());
         }
         match self.down_since.is_some_and(|since| since.elapsed() > RETURNS_WITHIN) {
@@ -401,15 +402,16 @@ impl Follower {
     }
 }
 
-/// In the words of other environments: `exit code 1`, `signal 11`.
-fn exit_of(pod: &Pod, container: &str) -> String {
+fn exit_of(pod: &Pod, container: &str) -> Death {
     let Some(ended) = pod.termination(container) else {
-        return "deleted".to_owned();
+        return Death::without_status("deleted");
     };
     match ended["exitCode"].as_u64().unwrap_or_default() {
-        _ if ended["reason"] == "OOMKilled" => "killed for exceeding its memory limit".to_owned(),
-        code @ 129..160 => format!("signal {}", code - 128),
-        code => format!("exit code {code}"),
+        _ if ended["reason"] == "OOMKilled" => {
+            Death::without_status("killed for exceeding its memory limit")
+        }
+        code @ 129..160 => Death::by_signal(code as i32 - 128),
+        code => Death::with_code(code as i32),
     }
 }
 

@@ -12,9 +12,11 @@ use std::sync::Arc;
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 use targets_core::child_exits::ChildExit;
+use targets_core::environment::Death;
 use targets_core::environment::{Clock, EnvironmentError, NodeEvent, ProcessSeen};
 use targets_core::threads;
 use targets_linux::clock::Which;
+use targets_linux::cluster::CommandError;
 use targets_linux::cluster::output::NewsDesk;
 use targets_linux::cluster::process::Place;
 use targets_linux::cluster::shell::{NodeCommand, NodeShell, PortCheck};
@@ -106,7 +108,7 @@ impl Place for PodPlace {
                 && (state.expected == Some(Expected::Kill) || state.instance.is_none())
         };
         if is_gone {
-            return Ok(ProcessSeen::Gone { how: "signal 9".to_owned() });
+            return Ok(ProcessSeen::Gone(Death::killed()));
         }
         let killed = self.agent().and_then(|it| self.end(Expected::Kill, || it.agent.kill()));
         self.node.relay.close();
@@ -174,10 +176,10 @@ impl Place for PodPlace {
         self.agent().and_then(|it| it.agent.resume()).map_err(self.failed("resume"))
     }
 
-    fn death(&mut self) -> Option<NodeEvent> {
+    fn death(&mut self) -> Option<Death> {
         loop {
             match self.node.state().events.pop_front()? {
-                death @ NodeEvent::Died { .. } => return Some(death),
+                NodeEvent::Died(death) => return Some(death),
                 other => self.desk.tell(self.node.id, other),
             }
         }
@@ -254,12 +256,16 @@ struct PodShell {
 }
 
 impl NodeShell for PodShell {
-    fn run(&self, command: &NodeCommand, _: &dyn Fn() -> bool) -> (Result<(), String>, String) {
+    fn run(
+        &self,
+        command: &NodeCommand,
+        _: &dyn Fn() -> bool,
+    ) -> (Result<(), CommandError>, String) {
         let pod = self.node.state().instance.clone().map(|it| it.pod);
         let refusal = self.shared.lacks_commands.as_deref();
         let (Some(pod), None) = (pod, refusal) else {
             return (
-                Err(refusal.unwrap_or("its container is not running").to_owned()),
+                Err(CommandError::not_run(refusal.unwrap_or("its container is not running"))),
                 String::new(),
             );
         };
@@ -269,10 +275,12 @@ impl NodeShell for PodShell {
         let (result, output) = run_command(exec.args(&command.words), command.timeout);
         // Ending `kubectl exec` sends no signal to its command.
         let explain = |why| match began.elapsed() > command.timeout {
-            true => format!("{why}, and the command may still be running in the pod {pod}"),
+            true => CommandError::NotRun(format!(
+                "{why}, and the command may still be running in the pod {pod}"
+            )),
             // kubectl's own failures also have exit code 1.
             false if !output.contains("command terminated with exit code") => {
-                format!("kubectl: {why}")
+                CommandError::NotRun(format!("kubectl: {why}"))
             }
             false => why,
         };

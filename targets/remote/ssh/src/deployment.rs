@@ -17,7 +17,8 @@ use targets_linux::cluster::{
 /// What hosts support if the inventory grants everything.
 pub fn supported() -> Capabilities {
     Capabilities {
-        disk: Err(Capabilities::REAL_DISKS.to_owned()),
+        disk: Err("nodes use real disks, whose only fault is a plain power failure".to_owned()),
+        has_plain_power_failures: true,
         pace: Err(NO_PACE.to_owned()),
         ..Capabilities::ALL
     }
@@ -35,6 +36,7 @@ pub fn granted(grants: super::Grants, has_power: bool) -> Capabilities {
         links: granted(grants.links, "links"),
         clock: granted(grants.clock, "clock"),
         disk: if has_power { supported().disk } else { Err(NO_POWER.to_owned()) },
+        has_plain_power_failures: has_power,
         ..supported()
     }
 }

@@ -4,7 +4,7 @@
 mod lifecycle;
 
 use super::SystemConfig;
-use super::conditions::{MISMATCH, inequality};
+use super::conditions::{StepFailure, inequality};
 use super::member_state::MemberState;
 use super::membership::Membership;
 use super::steps::{RequestLine, Step, Timeout, shown};
@@ -302,7 +302,8 @@ impl Operator {
         let has_value = || step.saves.values().any(|part| part.find_in(&page.text).is_ok());
         if result.is_ok() && !step.saves.is_empty() || has_value() {
             let output = std::mem::replace(&mut page.text, WITHHELD.to_owned());
-            result = result.and_then(|()| save_values(step, node, &output));
+            result = result
+                .and_then(|()| save_values(step, node, &output).map_err(StepFailure::Unusable));
         }
         masked_result(step, node, result, &page.text)
     }
@@ -314,7 +315,7 @@ impl Operator {
         (node, subject): (NodeId, NodeId),
         timeout: Duration,
         cancelled: &dyn Fn() -> bool,
-    ) -> (Result<(), String>, Page) {
+    ) -> (Result<(), StepFailure>, Page) {
         let (me, (nodes, data)) = (usize::from(node.0), self.addresses_and_data(step, node));
         let non_members = &self.config.description.non_members(&self.topology, &self.outsiders());
         let shared = self.shells[me].as_ref().map(|it| it.shared_directory());
@@ -324,13 +325,16 @@ impl Operator {
         let mut attempt = || {
             if let Some(name) = saved_values::first_missing_in(&serde_json::json!(step).to_string())
             {
-                return Err(format!("no step has saved {name} yet"));
+                return Err(StepFailure::Unusable(format!("no step has saved {name} yet")));
             }
             match (&step.run, &step.request) {
                 (Some(command), _) => {
                     let controller = self.controller.as_ref().filter(|_| step.is_on_controller);
-                    let shell = controller.or(self.shells[me].as_ref()).ok_or(NO_SHELL)?;
-                    let command = &self.expand(command, seat, timeout)?;
+                    let shell = controller
+                        .or(self.shells[me].as_ref())
+                        .ok_or_else(|| StepFailure::unusable(NO_SHELL))?;
+                    let command =
+                        &self.expand(command, seat, timeout).map_err(StepFailure::Unusable)?;
                     let (result, printed) = match step.is_offline {
                         true => shell.run_offline(command, cancelled),
                         false => shell.run(command, cancelled),
@@ -347,14 +351,14 @@ impl Operator {
                 }
                 (None, _) => self.fetch(step, seat, timeout, &mut output)?,
             }
-            let fill = |text: &str| seat.fill(text).map_err(|error| error.to_string());
+            let fill = |text: &str| seat.fill(text).map_err(StepFailure::unusable);
             if let Some(wanted) = &step.equals {
                 let mismatch = inequality(&fill(wanted)?, &output.text);
-                return mismatch.map_or(Ok(()), |it| Err(it.to_string()));
+                return mismatch.map_or(Ok(()), |it| Err(it.into()));
             }
             match fill(step.contains.as_deref().unwrap_or_default())? {
                 wanted if output.text.contains(&wanted) => Ok(()),
-                wanted => Err(format!("{MISMATCH} {wanted:?}")),
+                wanted => Err(StepFailure::MissingText(wanted)),
             }
         };
         (attempt(), output)
@@ -384,25 +388,26 @@ impl Operator {
         seat: Seat<'_>,
         timeout: Duration,
         output: &mut Page,
-    ) -> Result<(), String> {
+    ) -> Result<(), StepFailure> {
         let SystemConfig { folder, description, ready_headers, .. } = &self.config;
         let fill =
-            |text: &str, escape| seat.fill_escaped(text, escape).map_err(|it| it.to_string());
+            |text: &str, escape| seat.fill_escaped(text, escape).map_err(StepFailure::unusable);
         let request = fill(step.request.as_deref().unwrap_or_default(), escape_for_url)?;
         let body = step.body.as_deref().unwrap_or_default();
         let body = fill(body, escape_in_body(body))?;
         let header =
             |(name, value): (&String, &String)| Ok((name.clone(), fill(value, str::to_owned)?));
-        let headers = step.headers.iter().map(header).collect::<Result<Vec<_>, String>>()?;
-        let line = RequestLine::parse(&request).ok_or("expected a method and a path")?;
+        let headers = step.headers.iter().map(header).collect::<Result<Vec<_>, StepFailure>>()?;
+        let line = RequestLine::parse(&request)
+            .ok_or_else(|| StepFailure::unusable("expected a method and a path"))?;
         let client_port = || {
             targets_clients::drivers::port(&description.system, &description.direct_client(), seat)
         };
-        let port = line.port.map_or_else(client_port, Ok).map_err(|error| error.to_string())?;
+        let port = line.port.map_or_else(client_port, Ok).map_err(StepFailure::unusable)?;
         let address = SocketAddr::new(seat.nodes[seat.me].ip(), port);
         let probe = HttpProbe::new(folder, &description.client, ready_headers);
         let probe = probe.and_then(|it| it.with_content(&headers, body));
-        let probe = probe.map_err(|error| error.to_string())?;
+        let probe = probe.map_err(StepFailure::unusable)?;
         // Entering the clients' network is for good, so it takes a thread.
         let response = std::thread::scope(|scope| {
             let fetch = || {
@@ -413,9 +418,10 @@ impl Operator {
             };
             scope.spawn(fetch).join().ok().flatten()
         });
-        let (status, page) = response.ok_or_else(|| format!("no response from {address}"))?;
+        let (status, page) =
+            response.ok_or_else(|| StepFailure::Unusable(format!("no response from {address}")))?;
         *output = page;
-        if (200..300).contains(&status) { Ok(()) } else { Err(format!("status {status}")) }
+        if (200..300).contains(&status) { Ok(()) } else { Err(StepFailure::Status(status)) }
     }
 }
 
@@ -434,12 +440,14 @@ fn save_values(step: &Step, node: NodeId, output: &str) -> Result<(), String> {
 pub(super) fn masked_result(
     step: &Step,
     node: NodeId,
-    result: Result<(), String>,
+    result: Result<(), StepFailure>,
     output: &str,
 ) -> Result<String, StepError> {
     let output = mask_quoted(output);
     match result {
         Ok(()) => Ok(output),
-        Err(why) => Err(StepError { step: shown(step), node, why: mask_quoted(&why), output }),
+        Err(why) => {
+            Err(StepError { step: shown(step), node, why: mask_quoted(&why.to_string()), output })
+        }
     }
 }

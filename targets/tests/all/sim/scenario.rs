@@ -205,7 +205,8 @@ fn pass(world: &mut World<Toy>, until_ns: u64) -> String {
                 for news in world.news() {
                     let text = match news.what {
                         NodeEvent::Serving => "serving".to_owned(),
-                        NodeEvent::Died { how } => format!("died: {how}"),
+                        NodeEvent::Died(death) => format!("died: {death}"),
+                        NodeEvent::RestartedBySupervisor => "restarted".to_owned(),
                         NodeEvent::Note(Note::Sometimes { place }) => format!("reached {place}"),
                         NodeEvent::Note(note) => format!("{note:?}"),
                         NodeEvent::Members { change, result } => format!("{change}: {result:?}"),

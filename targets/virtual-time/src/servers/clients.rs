@@ -7,6 +7,7 @@ use checkers_core::history::{Op, Outcome};
 use std::collections::VecDeque;
 use std::sync::Arc;
 use std::sync::mpsc::{Receiver, Sender, channel};
+use targets_core::environment::Death;
 use targets_core::environment::{Environment, NodeEvent};
 use targets_core::inspection::{CommandResult, Query, StartQuery};
 use targets_core::links::NodeId;
@@ -112,8 +113,11 @@ impl ServerWorld {
                 }
             }
             self.advance(self.now_ns + LOOK_EVERY_NS);
-            let dead =
-                self.hosts.iter().enumerate().find_map(|(at, it)| Some((at, it.end.clone()?)));
+            let dead = self
+                .hosts
+                .iter()
+                .enumerate()
+                .find_map(|(at, it)| Some((at, it.end.as_ref()?.to_string())));
             let mut order = self.launches.start_order.iter().flatten().map(|it| usize::from(it.0));
             let silent = order.find(|at| !self.hosts[*at].is_ready);
             let late = silent.filter(|_| self.now_ns > READY_WITHIN_NS);
@@ -163,7 +167,7 @@ impl ServerWorld {
         }
     }
 
-    pub(super) fn hear_clients(&mut self, stdout: &[u8], end: Option<String>) {
+    pub(super) fn hear_clients(&mut self, stdout: &[u8], end: Option<Death>) {
         let at = self.clients_at();
         let lines = self.hosts[at].whole_lines(stdout);
         for line in lines.split_inclusive(|byte| *byte == b'\n') {

@@ -7,6 +7,7 @@ use crate::virtual_time::Action;
 use std::sync::Arc;
 use std::time::Duration;
 use targets_core::connections::{ConnectionFault, Hits, InterceptionState};
+use targets_core::environment::Death;
 use targets_core::environment::{
     Capabilities, Clock, Disk, Environment, EnvironmentError, LinkCounters, LinkSeen, NodeNews,
     ProcessSeen,
@@ -58,9 +59,9 @@ impl ServerWorld {
         self.act(at, action);
         if self.hosts[at].is_running() {
             self.hosts[at].crash_delay_ns = 0;
-            self.note_end(at, "signal 9".to_owned());
+            self.note_end(at, Death::killed());
         }
-        Ok(ProcessSeen::Gone { how: self.hosts[at].end.clone().unwrap_or_default() })
+        Ok(ProcessSeen::Gone(self.hosts[at].end.clone().unwrap_or_else(Death::killed)))
     }
 
     fn change_clock(
@@ -151,12 +152,12 @@ impl Environment for ServerWorld {
         self.trace_node(node, format_args!("SIGTERM"));
         self.act(at, Action::Terminate);
         if self.hosts[at].launch.is_some() {
-            self.note_end(at, "signal 15".to_owned());
+            self.note_end(at, Death::by_signal(15));
         }
         Ok(())
     }
 
-    fn has_stopped(&mut self, node: NodeId) -> Option<String> {
+    fn has_stopped(&mut self, node: NodeId) -> Option<Death> {
         self.node(node).filter(|host| host.is_stopping)?.end.clone()
     }
 

@@ -5,10 +5,13 @@ use super::messages::Order;
 use crate::virtual_time::{
     Action, ChildEvent, Content, FileEvent, Launch, Machine, MachineError, Report, Segment, Step,
 };
-use checkers_core::history::model::Exit;
 use std::collections::VecDeque;
+use std::os::unix::process::ExitStatusExt;
+use std::process::ExitStatus;
 use targets_core::child_exits::{ChildExit, PermanentChildren, decode_wait_status};
+use targets_core::environment::Death;
 use targets_core::environment::NodeEvent;
+use targets_core::environment::death_of;
 use targets_core::events::{Event, HeldOperation};
 use targets_core::links::NodeId;
 use targets_core::node_clock::SimulatedClocks;
@@ -34,7 +37,7 @@ pub(super) struct Host {
     pub(super) machine: Option<Machine>,
     pub(super) starts: i32,
     /// How it has ended; nothing while it runs, and before its first start.
-    pub(super) end: Option<String>,
+    pub(super) end: Option<Death>,
     pub(super) is_ready: bool,
     pub(super) permanent_children: PermanentChildren,
     pub(super) is_paused: bool,
@@ -235,11 +238,12 @@ impl ServerWorld {
         while let Some((_, report)) = self.hosts[at].ahead.pop_front_if(|it| it.0 <= until_ns) {
             self.log(at, &report.stderr);
             report.segments.into_iter().for_each(|segment| self.route(at, segment));
-            for (id, how, output) in report.commands {
-                self.order(&Order::CommandEnded { id, how, output });
+            for (id, status, output) in report.commands {
+                self.order(&Order::CommandEnded { id, status, output });
             }
+            let end = report.end.map(|status| death_of(ExitStatus::from_raw(status)));
             if at == self.clients_at() {
-                self.hear_clients(&report.stdout, report.end);
+                self.hear_clients(&report.stdout, end);
                 continue;
             }
             let refusal = self.route_output(at, &report.stdout).err();
@@ -248,12 +252,11 @@ impl ServerWorld {
                 self.hosts[at].actions.push(Action::Kill);
                 self.wake_now(at);
             }
-            if let Some(how) =
-                refusal.map(|why| targets_core::secrets::mask(&why).into_owned()).or(report.end)
+            if let Some(death) =
+                refusal.map(|why| Death::without_status(targets_core::secrets::mask(&why))).or(end)
             {
-                let is_expected =
-                    self.hosts[at].is_stopping && !Exit::parse(&how).is_program_error();
-                if !is_expected && !self.blame_refusal(at, &format!("ended with {how}")) {
+                let is_expected = self.hosts[at].is_stopping && !death.exit.is_program_error();
+                if !is_expected && !self.blame_refusal(at, &format!("ended with {death}")) {
                     let host = &mut self.hosts[at];
                     host.crash_delay_ns =
                         match self.now_ns - host.launched_ns < CRASH_DELAY_NS_MAX {
@@ -261,19 +264,19 @@ impl ServerWorld {
                                 .clamp(CRASH_DELAY_NS_MIN, CRASH_DELAY_NS_MAX),
                             false => 0,
                         };
-                    self.tell(at, NodeEvent::Died { how: how.clone() });
+                    self.tell(at, NodeEvent::Died(death.clone()));
                 }
-                self.note_end(at, how);
+                self.note_end(at, death);
             }
         }
     }
 
-    pub(super) fn note_end(&mut self, at: usize, how: String) {
+    pub(super) fn note_end(&mut self, at: usize, death: Death) {
         let node = NodeId(at as u8);
-        self.tracer.iter_mut().for_each(|tracer| tracer.gone(self.now_ns, node, &how));
+        self.tracer.iter_mut().for_each(|tracer| tracer.gone(self.now_ns, node, &death));
         self.hub().into_iter().for_each(|hub| hub.abandon(node, |_| {}));
         let host = &mut self.hosts[at];
-        (host.end, host.held, host.is_paused, host.launch) = (Some(how), None, false, None);
+        (host.end, host.held, host.is_paused, host.launch) = (Some(death), None, false, None);
         host.failed_call = None;
         self.order(&Order::AwaitReady { node, start: None });
         self.break_requests(node);

@@ -43,7 +43,7 @@ pub enum Order {
     /// The end of a [`Notice::Run`].
     CommandEnded {
         id: u64,
-        how: String,
+        status: i32,
         output: String,
     },
     /// A line of this node's log says that it leads.

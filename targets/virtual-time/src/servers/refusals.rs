@@ -7,7 +7,6 @@
 use super::ServerWorld;
 use crate::virtual_time::Action;
 use targets_core::environment::Disk;
-use targets_core::simulation::ProgramOutput;
 
 /// Any exit so soon after a refusal is blamed on it.
 const SURVIVED_NS: u64 = 1_000_000_000;
@@ -99,7 +98,8 @@ impl ServerWorld {
     }
 
     pub(super) fn fail_as_unsupported(&mut self, at: usize, why: &str) {
-        let (name, verdict) = (self.name_of(at), ProgramOutput::CANNOT_BE_SIMULATED);
-        self.fail(format!("{name} {verdict}: {why}\nto test it anyway: --on local"));
+        self.output.is_unsupported |= self.output.failure.is_none();
+        let name = self.name_of(at);
+        self.fail(format!("{name} cannot be simulated: {why}\nto test it anyway: --on local"));
     }
 }

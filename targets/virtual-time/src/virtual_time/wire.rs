@@ -179,9 +179,9 @@ pub(crate) struct Report {
     /// When a thread can run next without any input.
     pub(crate) wake_ns: Option<u64>,
     /// How the program has ended: `exit code 1`, `signal 11`.
-    pub(crate) end: Option<String>,
-    /// Commands that have ended: their ids, how, and the end of their output.
-    pub(crate) commands: Vec<(u64, String, String)>,
+    pub(crate) end: Option<i32>,
+    /// Commands that have ended: their ids, their wait statuses, and the end of their output.
+    pub(crate) commands: Vec<(u64, i32, String)>,
     /// What the descendants of the program have done, in order.
     pub(crate) children: Vec<ChildEvent>,
     /// The path and the offset of the damage that was asked for.

@@ -1,23 +1,25 @@
 //! The typed model of a run: its phases, faults, processes and leaders.
 //!
 //! ```text
-//!   notes of the history --adapter--> RunModel --> checks, findings and reports
+//!   notes of the history --build--> RunModel --> checks, findings and reports
 //! ```
 //!
 //! It is built on first use, and then grows with its history. It states facts and excuses nothing.
 
-pub mod adapter;
+mod build;
 mod clock;
 mod fault;
+pub mod format_1;
 mod process;
 
 pub use clock::ClockJump;
 pub use fault::{Effect, FaultSpan, Request, Undo};
-pub use process::{Exit, ProcessExit};
+pub use process::{Death, Exit, ProcessExit};
 
 use super::notes::Phase;
 use super::{History, Process};
-use std::collections::{BTreeMap, BTreeSet};
+pub use build::{EVERY_NODE_NOTE, LOG_GAP_NOTE, LOG_MATCH_NOTE, victims};
+use std::collections::BTreeMap;
 
 /// The position of an event in its history.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
@@ -57,8 +59,7 @@ pub struct RunModel {
     pub unknown_notes: Vec<usize>,
     /// The position of each fault in `faults`, by its id.
     positions: BTreeMap<u32, usize>,
-    /// The marks that apply to the next exit of a node.
-    marks: BTreeSet<(String, String)>,
+    pending_marks: format_1::PendingMarks,
 }
 
 impl RunModel {

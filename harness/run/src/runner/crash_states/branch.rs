@@ -19,6 +19,7 @@ use serde_json::{Value, json};
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::time::Duration;
+use targets_core::environment::FaultFacts;
 use targets_core::environment::{NodeEvent, NodeNews};
 use targets_core::interfaces::log::next_poll;
 use targets_core::links::NodeId;
@@ -242,8 +243,8 @@ impl<'a> Branch<'a> {
         let is_serving = can_read && self.write(driver, stop);
         let is_explained = || judge(self.probes, self.history()) == Outcome::Violated;
         if !is_ready && !is_explained() {
-            let seen =
-                json!({ "not_serving": Vec::from_iter(silent.iter().map(NodeId::to_string)) });
+            let not_serving = Some(silent.iter().map(NodeId::to_string).collect());
+            let seen = FaultFacts { not_serving, ..FaultFacts::default() }.to_evidence();
             for id in faults {
                 self.note_fault(
                     driver.now_ns(),
@@ -389,9 +390,9 @@ impl<'a> Branch<'a> {
     fn note_deaths(&mut self, driver: &mut dyn NodeDriver, news: Vec<NodeNews>) -> bool {
         let length = self.history().len();
         for NodeNews { node, what } in news {
-            let NodeEvent::Died { mut how } = what else { continue };
-            how.extend(driver.last_log_lines(node).iter().flat_map(|line| ["\n", line]));
-            self.recorder.note(driver.now_ns(), &Note::Died { node: node.to_string(), how });
+            let NodeEvent::Died(mut death) = what else { continue };
+            death.log = driver.last_log_lines(node);
+            self.recorder.note(driver.now_ns(), &Note::Died { node: node.to_string(), death });
         }
         self.history().len() > length
     }

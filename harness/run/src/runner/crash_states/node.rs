@@ -47,7 +47,7 @@ pub(crate) trait NodeDriver {
         while let waited_ns @ ..READY_WITHIN_NS = self.now_ns() - began_ns {
             self.sleep(Duration::from_nanos((waited_ns / 8).clamp(1_000_000, 50_000_000)));
             news.extend(self.environment().news());
-            let has_death = news.iter().any(|it| matches!(it.what, NodeEvent::Died { .. }));
+            let has_death = news.iter().any(|it| matches!(it.what, NodeEvent::Died(_)));
             if has_death || self.not_ready(&news).is_empty() || stop() {
                 break;
             }

@@ -7,7 +7,6 @@ use super::RealCluster;
 use crate::nursery::Nursery;
 use crate::relatives;
 use checkers_core::history::model::Exit;
-use checkers_core::history::model::adapter::TRACER_SUSPECTED;
 use parking_lot::Mutex;
 use session::{Recipient, Reports, Session};
 use std::collections::BTreeMap;
@@ -17,9 +16,8 @@ use targets_code::CodeError;
 use targets_code::program::{Program, require_native};
 use targets_code::protocol::{CoverageFiles, FileId, Job, PROBES_MAX, Probe, Wait};
 use targets_core::connections::Hits;
-use targets_core::environment::{EnvironmentError, NodeEvent, Slowdown};
+use targets_core::environment::{EnvironmentError, Slowdown};
 use targets_core::links::NodeId;
-use targets_core::protocol::Note;
 use targets_core::seed::Seed;
 
 #[derive(Debug, Default)]
@@ -109,19 +107,18 @@ impl CodeTracing {
         self.node(node).detach();
     }
 
-    /// The note that has to precede this death, if the tracer may have caused it.
-    pub(super) fn suspicion(&mut self, node: NodeId, death: &NodeEvent) -> Option<NodeEvent> {
-        let (NodeEvent::Died { how }, node) = (death, self.node(node)) else { return None };
+    /// Whether the tracer may have caused this exit.
+    pub(super) fn is_suspected_of(&mut self, node: NodeId, exit: Exit) -> bool {
+        let node = self.node(node);
         node.detach();
-        let is_suspected = match Exit::parse(how) {
+        let is_suspected = match exit {
             // A breakpoint that was left behind.
             Exit::Signal(5) => node.was_traced,
             // A fatal error of Go's runtime.
             Exit::Code(2) | Exit::Signal(6 | 11) => node.has_parked,
             _ => false,
         };
-        let note = Note::Sometimes { place: TRACER_SUSPECTED.into() };
-        (is_suspected || node.has_tracer_failed).then_some(NodeEvent::Note(note))
+        is_suspected || node.has_tracer_failed
     }
 }
 

@@ -362,9 +362,12 @@ impl Agent {
         };
         let failed = |error: EnvironmentError| error.to_string();
         match order {
-            Order::Start => {
-                seat.node.place().start(&seat.desk).map(Answer::Process).map_err(failed)
-            }
+            Order::Start => match seat.node.place().start(&seat.desk) {
+                Err(EnvironmentError::RestartCommand { reason, .. }) => {
+                    Ok(Answer::RestartCommandFailed(reason))
+                }
+                started => started.map(Answer::Process).map_err(failed),
+            },
             Order::ImportShared(_) | Order::ExportShared => {
                 granted(matches!(seat.node, Occupant::Own(_)), "{shared}")?;
                 let directory =
@@ -582,7 +585,7 @@ impl Agent {
     fn tell_news(&mut self) {
         let Some(seat) = &mut self.seat else { return };
         if let Some(death) = seat.node.place().death() {
-            seat.desk.add(seat.part.node, seat.node.place().generation(), death);
+            seat.desk.add(seat.part.node, seat.node.place().generation(), NodeEvent::Died(death));
         }
         seat.node.place().look_after(&seat.desk);
         let generation = seat.node.place().generation();
@@ -596,7 +599,7 @@ impl Agent {
         }
         seat.log.poll();
         for news in seat.desk.take() {
-            if let NodeEvent::Died { .. } = news.what {
+            if let NodeEvent::Died(_) = news.what {
                 say(&Said::Log(seat.log.read()));
             } else if news.what == NodeEvent::Serving {
                 seat.children.node_serves(seat.part.node);

@@ -10,6 +10,7 @@ use std::process::{Command, Stdio};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 use targets_core::threads;
+use targets_linux::cluster::CommandError;
 use targets_linux::sys;
 
 /// So much of the end of a command's output is kept: that of a log is the longest.
@@ -26,7 +27,7 @@ const OUTPUT_WITHIN: Duration = Duration::from_millis(200);
 #[error("`{script}`: {why}: {last_line}")]
 pub(super) struct ScriptError {
     script: String,
-    why: String,
+    why: CommandError,
     last_line: String,
 }
 
@@ -43,11 +44,13 @@ pub(super) fn sudo() -> &'static str {
 }
 
 /// Gives why the command failed, if it did, and the end of its output on both streams.
-pub fn run(command: &mut Command, timeout: Duration) -> (Result<(), String>, String) {
+pub fn run(command: &mut Command, timeout: Duration) -> (Result<(), CommandError>, String) {
     let output = Arc::new(Mutex::new(VecDeque::new()));
     let program = command.get_program().to_string_lossy().into_owned();
     let result = wait_for(command, timeout, Arc::clone(&output));
-    let result = result.unwrap_or_else(|error| Err(format!("cannot run {program}: {error}")));
+    let result = result.unwrap_or_else(|error| {
+        Err(CommandError::NotRun(format!("cannot run {program}: {error}")))
+    });
     let mut output = output.lock();
     (result, String::from_utf8_lossy(output.make_contiguous()).into_owned())
 }
@@ -56,7 +59,7 @@ fn wait_for(
     command: &mut Command,
     timeout: Duration,
     output: Arc<Mutex<VecDeque<u8>>>,
-) -> io::Result<Result<(), String>> {
+) -> io::Result<Result<(), CommandError>> {
     let (mut reader, writer) = io::pipe()?;
     command.stdin(Stdio::null()).stdout(writer.try_clone()?).stderr(writer).process_group(0);
     // The keeper holds signals back, and a service that it starts must not.
@@ -82,14 +85,10 @@ fn wait_for(
             // It has not been waited for, so the id is still its own. What sudo runs may stay.
             let _ = killpg(Pid::from_raw(child.id().cast_signed()), Signal::SIGTERM);
             threads::try_spawn("command", move || drop(child.wait()))?;
-            return Ok(Err(format!("timed out after {timeout:?}")));
+            return Ok(Err(CommandError::TimedOut(timeout)));
         }
         std::thread::sleep(Duration::from_millis(3));
     };
     let _ = is_done.recv_timeout(OUTPUT_WITHIN);
-    Ok(match status.code() {
-        Some(0) => Ok(()),
-        Some(code) => Err(format!("exit code {code}")),
-        None => Err(status.to_string()),
-    })
+    Ok(CommandError::check(status))
 }

@@ -15,7 +15,8 @@ use std::sync::Arc;
 use std::sync::mpsc::{Sender, channel};
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
-use targets_core::environment::{Clock, EnvironmentError, NodeEvent, ProcessSeen};
+use targets_core::environment::Death;
+use targets_core::environment::{Clock, EnvironmentError, ProcessSeen};
 use targets_linux::clock::Which;
 use targets_linux::cluster::output::NewsDesk;
 use targets_linux::cluster::process::Place;
@@ -173,7 +174,7 @@ impl Place for Container {
             }
             std::thread::sleep(Duration::from_millis(5));
         }
-        Ok(ProcessSeen::Gone { how: "signal 9".to_owned() })
+        Ok(ProcessSeen::Gone(Death::killed()))
     }
 
     fn terminate(&mut self) -> Result<(), EnvironmentError> {
@@ -211,7 +212,7 @@ impl Place for Container {
     }
 
     /// The controller learns it from the pod's status.
-    fn death(&mut self) -> Option<NodeEvent> {
+    fn death(&mut self) -> Option<Death> {
         None
     }
 

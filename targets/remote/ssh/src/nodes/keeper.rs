@@ -95,7 +95,8 @@ impl Pending {
         match selector.processes() {
             Ok(pids) if self.is_paused => signal(&pids, Signal::SIGCONT)?,
             Err(error) if self.is_stopped && error.is_down() => {
-                restart(&selector, running)?;
+                restart(&selector, running)
+                    .map_err(|why| format!("the restart command has failed: {why}"))?;
                 self.await_start(&selector);
             }
             Err(error) if !error.is_down() => return Err(error.to_string()),
@@ -128,9 +129,7 @@ impl Pending {
 
 pub(super) fn restart(selector: &Selector, running: &Running) -> Result<(), String> {
     let script = selector.restart(&running.restart).ok_or("`restart` is not set")?;
-    run_script(&script)
-        .map(drop)
-        .map_err(|error| format!("{}: {error}", checkers_core::crashes::RESTART_FAILED))
+    run_script(&script).map(drop).map_err(|error| error.to_string())
 }
 
 /// Signals processes; those of another user through `sudo`.

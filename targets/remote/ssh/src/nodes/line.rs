@@ -15,6 +15,7 @@ use std::sync::mpsc::{Receiver, RecvTimeoutError, SyncSender, sync_channel};
 use std::sync::{Arc, OnceLock, Weak};
 use std::time::{Duration, Instant};
 use targets_core::child_exits::ChildExit;
+use targets_core::environment::Death;
 use targets_core::environment::NodeEvent;
 use targets_core::links::NodeId;
 use targets_core::threads;
@@ -47,7 +48,7 @@ struct State {
     heard: Instant,
     lost: Option<String>,
     /// While the node shuts down as it was told: its death, once that has come.
-    stopping: Option<Vec<NodeEvent>>,
+    stopping: Option<Vec<Death>>,
     child_exits: Vec<ChildExit>,
     /// The last copy of the node's log, unmasked.
     log: Arc<str>,
@@ -116,7 +117,7 @@ impl Line {
         let death = self.take_stop();
         self.expect_stop(is_expected);
         self.lock().power.is_cutting = is_expected;
-        death.into_iter().for_each(|it| self.hear(it));
+        death.into_iter().for_each(|it| self.hear(NodeEvent::Died(it)));
     }
 
     /// The host is off. Until [`Self::resume`], orders fail or are kept for its next agent.
@@ -213,7 +214,7 @@ impl Line {
         self.lock().stopping = is_expected.then(Vec::new);
     }
 
-    pub(super) fn take_stop(&self) -> Option<NodeEvent> {
+    pub(super) fn take_stop(&self) -> Option<Death> {
         self.lock().stopping.take_if(|deaths| !deaths.is_empty())?.pop()
     }
 
@@ -223,7 +224,7 @@ impl Line {
 
     pub(super) fn hear(&self, event: NodeEvent) {
         match (&event, &mut self.lock().stopping, self.node.get()) {
-            (NodeEvent::Died { .. }, Some(deaths), _) => deaths.push(event),
+            (NodeEvent::Died(death), Some(deaths), _) => deaths.push(death.clone()),
             (_, _, Some((node, desk, _))) => desk.tell(*node, event),
             _ => {}
         }

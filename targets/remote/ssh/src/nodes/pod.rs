@@ -8,6 +8,7 @@ use std::net::Ipv4Addr;
 use std::os::unix::net::UnixStream;
 use std::sync::Arc;
 use targets_core::child_exits::ChildExit;
+use targets_core::environment::Death;
 use targets_core::environment::{Clock, ProcessSeen};
 use targets_core::links::NodeId;
 use targets_core::seed::Seed;
@@ -94,7 +95,7 @@ impl PodAgent {
             return Err(why);
         }
         match self.process(Order::Kill) {
-            Err(_) if self.is_lost() => Ok(ProcessSeen::Gone { how: "signal 9".to_owned() }),
+            Err(_) if self.is_lost() => Ok(ProcessSeen::Gone(Death::killed())),
             result => result,
         }
     }

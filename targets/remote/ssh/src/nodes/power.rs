@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::{Duration, Instant};
 use targets_core::links::NodeId;
+use targets_linux::cluster::CommandError;
 
 pub const NO_POWER: &str = "nodes write to their host's real disk, and Tribunal mounts nothing \
     there; a power failure needs the grant \"power\" on every host";
@@ -27,8 +28,10 @@ pub struct PowerSwitch {
 
 #[derive(Debug, thiserror::Error)]
 pub enum PowerError {
+    #[error("the restart command has failed: {0}")]
+    RestartCommand(String),
     #[error("`{script}` failed ({why}): {output:.200}")]
-    Command { script: String, why: String, output: String },
+    Command { script: String, why: CommandError, output: String },
     #[error("the power failure cannot be recorded for `tribunal heal`: {0}")]
     NotRecorded(#[from] std::io::Error),
     #[error("the host still responds after `{0}`")]

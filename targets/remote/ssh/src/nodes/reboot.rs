@@ -119,10 +119,10 @@ impl HostPower {
         part.running.iter_mut().for_each(|service| service.has_rebooted = true);
         let line = &self.host.line;
         let started = line.resume(part).and_then(|()| line.ask(Order::Start));
-        if let Answer::Process(ProcessSeen::Gone { how }) =
-            started.map_err(PowerError::NotResumed)?
-        {
-            line.hear(NodeEvent::Died { how });
+        match started.map_err(PowerError::NotResumed)? {
+            Answer::Process(ProcessSeen::Gone(death)) => line.hear(NodeEvent::Died(death)),
+            Answer::RestartCommandFailed(why) => return Err(PowerError::RestartCommand(why)),
+            _ => {}
         }
         self.record_on_peers(false);
         // If it stays, the end of the run merely checks the host once more.

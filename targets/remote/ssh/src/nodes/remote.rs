@@ -9,10 +9,12 @@ use std::sync::{Arc, OnceLock};
 use std::thread::JoinHandle;
 use std::time::Duration;
 use targets_core::child_exits::ChildExit;
-use targets_core::environment::{Clock, EnvironmentError, NodeEvent, ProcessSeen};
+use targets_core::environment::Death;
+use targets_core::environment::{Clock, EnvironmentError, ProcessSeen};
 use targets_core::links::NodeId;
 use targets_core::persistence::Survivors;
 use targets_linux::clock::Which;
+use targets_linux::cluster::CommandError;
 use targets_linux::cluster::output::NewsDesk;
 use targets_linux::cluster::process::Place;
 use targets_linux::cluster::shell::{NodeCommand, NodeShell, PortCheck};
@@ -45,19 +47,22 @@ impl NodeShell for RemoteShell {
         &self,
         command: &NodeCommand,
         cancelled: &dyn Fn() -> bool,
-    ) -> (Result<(), String>, String) {
+    ) -> (Result<(), CommandError>, String) {
         let NodeCommand { words, environment, timeout, .. } = command.clone();
         // The host ends the command in time, and says so.
         let patient = NodeCommand { timeout: timeout + Duration::from_secs(5), ..command.clone() };
         let mut output = String::new();
-        let result =
-            self.line.tell(Order::Run { words, environment, timeout }).and_then(|answering| {
+        let result = self
+            .line
+            .tell(Order::Run { words, environment, timeout })
+            .map_err(CommandError::NotRun)
+            .and_then(|answering| {
                 patient.await_result(cancelled, || match answering.poll()? {
                     Ok(Answer::Ran(result, printed)) => {
                         output = printed;
                         Some(result)
                     }
-                    other => Some(other.map(drop)),
+                    other => Some(other.map(drop).map_err(CommandError::NotRun)),
                 })?
             });
         (result, output)
@@ -123,6 +128,9 @@ impl Remote {
     fn seen(&self, what: &str, order: Order) -> Result<ProcessSeen, EnvironmentError> {
         match self.ask(what, order)? {
             Answer::Process(seen) => Ok(seen),
+            Answer::RestartCommandFailed(reason) => {
+                Err(EnvironmentError::RestartCommand { node: self.id, reason })
+            }
             other => Err(EnvironmentError::Failed {
                 what: format!("{what} {}", self.id),
                 reason: format!("unexpected response from {}: {other:?}", self.line.name),
@@ -173,7 +181,7 @@ impl Place for Remote {
     fn power_off(&mut self, _: &Survivors) -> Result<ProcessSeen, EnvironmentError> {
         self.about_to_power_off();
         match self.early_cut.take() {
-            Some(Ok(())) => Ok(ProcessSeen::Gone { how: "its host lost power".to_owned() }),
+            Some(Ok(())) => Ok(ProcessSeen::Gone(Death::without_status("its host lost power"))),
             Some(Err(error)) => Err(self.failure("power off", &error)),
             None => Err(self.failure("power off", &NO_POWER)),
         }
@@ -219,13 +227,13 @@ impl Place for Remote {
     }
 
     /// The agent tells the desk of every death that it sees. That of a host is noticed here.
-    fn death(&mut self) -> Option<NodeEvent> {
+    fn death(&mut self) -> Option<Death> {
         if let Some(death) = self.line.take_stop() {
             return Some(death);
         }
-        let how = self.line.lost().filter(|_| !self.is_given_up)?;
+        let why = self.line.lost().filter(|_| !self.is_given_up)?;
         self.is_given_up = true;
-        Some(NodeEvent::Died { how: format!("{}{how}", checkers_core::crashes::CONTACT_LOST) })
+        Some(Death::contact_lost(why))
     }
 
     fn set_clock(&mut self, which: Which, clock: &Clock) -> Result<(), EnvironmentError> {

@@ -7,16 +7,13 @@ use super::records::{Pending, Records};
 use super::selector::Selector;
 use super::units;
 use super::words::Service;
-use checkers_core::crashes::RESTART_FAILED;
 use nix::sys::signal::Signal;
 use std::cell::RefCell;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
-use targets_core::environment::{
-    Clock, EnvironmentError, NodeEvent, ProcessSeen, SUPERVISOR_RESTART,
-};
+use targets_core::environment::Death;
+use targets_core::environment::{Clock, EnvironmentError, NodeEvent, ProcessSeen};
 use targets_core::links::NodeId;
-use targets_core::protocol::Note;
 use targets_core::threads;
 use targets_linux::clock::Which;
 use targets_linux::cluster::output::NewsDesk;
@@ -177,9 +174,12 @@ impl RunningService {
             }
         });
         // They stay pending: the next kill may come while their start is still queued.
-        units::start(&self.pending.dependents)
-            .map_err(|error| self.failed("start", &format!("{RESTART_FAILED}: {error}")))?;
+        units::start(&self.pending.dependents).map_err(|error| self.restart_failed(&error))?;
         Ok(ProcessSeen::Started { pid })
+    }
+
+    fn restart_failed(&self, error: &dyn std::fmt::Display) -> EnvironmentError {
+        EnvironmentError::RestartCommand { node: self.id, reason: error.to_string() }
     }
 
     fn apply_clocks(&self) -> Result<(), String> {
@@ -208,7 +208,7 @@ impl Place for RunningService {
                 return Err(self.failed("start", "it is down, but this run did not stop it"));
             }
             keeper::restart(&self.selector, &self.service.running)
-                .map_err(|why| self.failed("start", &why))?;
+                .map_err(|why| self.restart_failed(&why))?;
             self.wait("start", || self.selector.processes().is_ok())?;
         }
         self.adopt(desk)
@@ -221,7 +221,7 @@ impl Place for RunningService {
             self.pids.clear();
             self.expect(|pending| (pending.is_paused, pending.stopping) = (false, Vec::new()))?;
         }
-        Ok(ProcessSeen::Gone { how: "signal 9".to_owned() })
+        Ok(ProcessSeen::Gone(Death::killed()))
     }
 
     fn terminate(&mut self) -> Result<(), EnvironmentError> {
@@ -254,13 +254,13 @@ impl Place for RunningService {
         Ok(ProcessSeen::Started { pid })
     }
 
-    fn death(&mut self) -> Option<NodeEvent> {
+    fn death(&mut self) -> Option<Death> {
         if self.pids.is_empty() || self.pids.iter().any(|pid| is_alive(*pid)) {
             return None;
         }
         self.pids.clear();
         let how = if self.pending.is_stopped { "after SIGTERM" } else { "it exited on its own" };
-        Some(NodeEvent::Died { how: how.to_owned() })
+        Some(Death::without_status(how))
     }
 
     fn look_after(&mut self, desk: &Arc<NewsDesk>) -> bool {
@@ -270,8 +270,7 @@ impl Place for RunningService {
         let is_back = self.selector.processes().is_ok();
         self.searched = Instant::now();
         if is_back {
-            let place = SUPERVISOR_RESTART.into();
-            desk.add(self.id, self.generation, NodeEvent::Note(Note::Sometimes { place }));
+            desk.add(self.id, self.generation, NodeEvent::RestartedBySupervisor);
         }
         is_back && self.adopt(desk).is_ok()
     }

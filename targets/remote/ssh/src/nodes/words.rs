@@ -11,6 +11,7 @@ use targets_core::child_exits::ChildExit;
 use targets_core::environment::{Clock, LinkCounters, NodeEvent, ProcessSeen};
 use targets_core::links::{Link, NodeId};
 use targets_core::seed::Seed;
+use targets_linux::cluster::CommandError;
 use targets_linux::cluster::shell::PortCheck;
 use targets_linux::ip_packet::Flow;
 
@@ -301,7 +302,9 @@ pub(super) enum Answer {
     Survey(Survey),
     Leftovers(Leftovers),
     /// Why a command failed, if it did, and what it printed.
-    Ran(Result<(), String>, String),
+    Ran(Result<(), CommandError>, String),
+    /// To [`Order::Start`], with what the operator's command said.
+    RestartCommandFailed(String),
     /// To whom probes were sent, by position.
     Sent(Vec<u32>),
     Heard(Vec<Arrival>),

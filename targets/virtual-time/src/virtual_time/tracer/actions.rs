@@ -108,7 +108,8 @@ impl Program {
         self.in_process.stops.clear();
         (self.sockets, self.timers, self.io_contexts) = Default::default();
         for pid in Vec::from_iter(self.commands.keys().copied()) {
-            self.end_command(pid, "its node is down");
+            // The wait status of a process that was killed, as it is with its node.
+            self.end_command(pid, libc::SIGKILL);
         }
         (self.threads, self.processes, self.unclaimed, self.alarms) = Default::default();
         (self.node_pids, self.is_terminating, self.open_files, self.streams) = Default::default();
@@ -171,12 +172,12 @@ impl Program {
     }
 
     /// Reports the end of a process, if it is a command.
-    pub(super) fn end_command(&mut self, pid: i32, how: &str) {
+    pub(super) fn end_command(&mut self, pid: i32, status: i32) {
         let Some((id, mut output)) = self.commands.remove(&pid) else { return };
         let length = output.stream_position().unwrap_or(0);
         let mut tail = vec![0; length.min(OUTPUT_TAIL_BYTES) as usize];
         let _ = output.read_exact_at(&mut tail, length.saturating_sub(OUTPUT_TAIL_BYTES));
-        self.report.commands.push((id, how.to_owned(), String::from_utf8_lossy(&tail).into()));
+        self.report.commands.push((id, status, String::from_utf8_lossy(&tail).into()));
     }
 
     /// Leaves every thread stopped where it is, for a debugger.

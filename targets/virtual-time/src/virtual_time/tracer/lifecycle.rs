@@ -42,14 +42,10 @@ impl Program {
         } else if self.threads.remove(&thread).is_some() && self.processes.remove(&thread).is_some()
         {
             self.may_have_signals = true;
-            let end = match libc::WIFEXITED(status) {
-                true => format!("exit code {}", libc::WEXITSTATUS(status)),
-                false => format!("signal {}", libc::WTERMSIG(status)),
-            };
             self.alarms.remove(&thread);
             self.process_cpu_ns.remove(&thread);
             self.forget_program(thread);
-            self.end_command(thread, &end);
+            self.end_command(thread, status);
             self.socket_use.remove(&thread);
             if let Some((program, command)) = self.children.remove(&thread) {
                 let others_have_sockets = !self.socket_use.is_empty();
@@ -58,8 +54,8 @@ impl Program {
             }
             if let Some(at) = self.node_pids.iter().position(|pid| *pid == thread) {
                 self.node_pids.remove(at);
-                if !self.is_terminating || self.node_pids.is_empty() || end != "exit code 0" {
-                    self.report.end.get_or_insert(end);
+                if !self.is_terminating || self.node_pids.is_empty() || status != 0 {
+                    self.report.end.get_or_insert(status);
                 }
             }
         }
