@@ -319,6 +319,7 @@ fn await_cluster(
                 NodeEvent::Note(Note::Leading { .. }) => leading = true,
                 NodeEvent::Note(_) | NodeEvent::Members { .. } => {}
                 NodeEvent::Died(death) => return Err(did_not_start(run, news.node, death)),
+                NodeEvent::RestartedBySupervisor => {}
             }
             heard.push(news);
         }

@@ -42,7 +42,10 @@ impl ClusterSteps {
     pub(crate) fn new(case: &TestCase, run: &RunDir, cluster: &RealCluster) -> Option<Self> {
         let mut config = case.description()?;
         if let Some(whole) = case.system.configuration {
+            // The stored description lacks literal secrets.
             config.description.client.restore_login(&whole.description.client);
+            config.description.cluster.clone_from(&whole.description.cluster);
+            config.description.effects.clone_from(&whole.description.effects);
         }
         let file = config.description.clone();
         let operator = Arc::new(Operator::new(config, cluster, &run.file("commands.log")));

@@ -141,3 +141,39 @@ fn the_result_of_several_requests_is_checked_and_their_secrets_are_not_stored() 
         assert!(text.contains(refusal), "{text}");
     }
 }
+
+const STEP_WITH_JOB: &str = r#"
+[cluster.setup]
+request = "POST /double/12345678"
+ok = [202]
+saves = { first = "{body:/job}" }
+contains = "24691356"
+retry = 1
+[cluster.setup.then]
+send = "GET /jobs/{saved:first}"
+headers = { Authorization = "Bearer made-up-token" }
+again = [202]
+"#;
+
+#[test]
+fn a_step_polls_for_the_result_of_its_first_request() {
+    if !require_python_servers() {
+        return;
+    }
+    let jobs = Descriptions::of("seats");
+    jobs.write("jobs.py", JOBS);
+    jobs.write("doubles.py", DOUBLES);
+    let flags = "--faults none --time 1s --rate 20 --settle 100ms";
+    jobs.write("jobs.toml", &(JOBS_FILE.replace("MODE", "right") + STEP_WITH_JOB));
+    jobs.expect(0, "jobs.toml", flags);
+    let record = fs::read_to_string(jobs.0.path().join("store/latest/run.json")).expect("a record");
+    assert!(
+        record.contains("/jobs/{saved:first}") && !record.contains("made-up-token"),
+        "{record}"
+    );
+
+    // Two attempts end long before the step's timeout of a minute.
+    jobs.write("jobs.toml", &(JOBS_FILE.replace("MODE", "wrong") + STEP_WITH_JOB));
+    let text = jobs.expect(10, "jobs.toml", flags);
+    assert!(text.contains("does not contain \"24691356\""), "{text}");
+}

@@ -293,6 +293,8 @@ impl SystemConfig {
         let mut found = self.description.whole_client().literal_secrets();
         let of_leader = self.description.leader.iter().flat_map(|probe| &probe.client);
         found.extend(of_leader.flat_map(targets_clients::drivers::ClientConfig::literal_secrets));
+        let operations = self.description.steps().filter_map(|step| step.operation());
+        found.extend(operations.flat_map(|it| it.literal_secrets()));
         found
     }
 
@@ -402,6 +404,9 @@ impl System for ExternalSystem {
         {
             workload.operations.values_mut().for_each(UserOperation::redact);
         }
+        let SystemFile { cluster, effects, .. } = &mut configuration.description;
+        let of_effects = effects.iter_mut().flat_map(|it| &mut it.pending);
+        cluster.all_mut().chain(of_effects).for_each(|step| step.redact());
         let SystemFile { system, roles, .. } = &self.0.description;
         let mut ready = roles.values().map(|role| &role.ready).chain([&system.ready]);
         let mut steps = self.0.description.steps();

@@ -24,7 +24,7 @@ pub(super) fn read(
     page: Page,
     is_first: bool,
 ) -> Result<(String, Option<String>), PageError> {
-    let linked = next_link(&page.links);
+    let linked = page.headers.get("link").and_then(|links| next_link(links));
     if effects.pointer.is_none() && effects.next.is_none() {
         return Ok((page.text + "\n", linked));
     }
@@ -106,7 +106,11 @@ mod tests {
     use serde_json::{Value, from_value, json};
 
     fn lines(effects: Value, text: &str, links: &str) -> Result<String, PageError> {
-        let page = Page { text: text.to_owned(), links: links.to_owned() };
+        let page = Page {
+            text: text.to_owned(),
+            status: 200,
+            headers: [("link".to_owned(), links.to_owned())].into(),
+        };
         let (values, next) = read(&from_value(effects).unwrap(), page, true)?;
         Ok(Vec::from_iter(values.split_whitespace().chain(next.as_deref())).join(" "))
     }

@@ -1,62 +1,34 @@
 //! What a step saves from its output for `{saved:NAME}`. Pure.
 
-use serde::{Deserialize, Serialize};
 use serde_json::Value;
+use targets_clients::drivers::{Page, Source};
 use targets_clients::template;
 use targets_core::saved_values::BYTES_MAX;
 
 /// So many lines of an output are tried as the start of its JSON.
 const DOCUMENTS_MAX: usize = 64;
 
-/// Where the output of a step has a value.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-#[serde(untagged, expecting = "expected \"{body}\", \"{body:/POINTER}\" or { pattern = 'REGEX' }")]
-pub(super) enum OutputPart {
-    Template(String),
-    /// The first group of the first match, or the whole match.
-    Match {
-        pattern: String,
-    },
-}
+/// The placeholders of a template under `saves`.
+pub(super) const PLACEHOLDERS: &[&str] = &["body", "body:/POINTER", "header:NAME"];
 
 #[derive(Debug, thiserror::Error)]
 pub(super) enum SaveError {
-    #[error(transparent)]
-    Placeholder(#[from] template::UnknownPlace),
-    #[error(transparent)]
-    Pattern(#[from] regex::Error),
     #[error("the output does not have it")]
     Missing,
     #[error("it is longer than {BYTES_MAX} bytes")]
     TooLong,
 }
 
-impl OutputPart {
-    pub(super) fn check(&self) -> Result<(), SaveError> {
-        match self {
-            Self::Template(text) => {
-                let known = ["body", "body:/POINTER"];
-                template::fill(text, &known, &|name, _| (name == "body").then(String::new))?;
-            }
-            Self::Match { pattern } => drop(regex::Regex::new(pattern)?),
-        }
-        Ok(())
-    }
-
-    pub(super) fn find_in(&self, output: &str) -> Result<String, SaveError> {
-        let value = match self {
-            Self::Template(text) => {
-                template::fill(text, &[], &|_, pointer| part_of(output, pointer)).ok()
-            }
-            Self::Match { pattern } => {
-                let groups = regex::Regex::new(pattern)?.captures(output);
-                groups.and_then(|it| Some(it.get(1).or(it.get(0))?.as_str().to_owned()))
-            }
-        };
-        match value.filter(|it| !it.is_empty()).ok_or(SaveError::Missing)? {
-            value if value.len() > BYTES_MAX => Err(SaveError::TooLong),
-            value => Ok(value),
-        }
+pub(super) fn find(source: &Source, output: &Page) -> Result<String, SaveError> {
+    let look_up = |name: &str, argument: Option<&str>| match name {
+        "header" => output.headers.get(&argument?.to_ascii_lowercase()).cloned(),
+        _ => part_of(&output.text, argument),
+    };
+    let value =
+        source.find(output.status, &output.text, |text| template::fill(text, &[], &look_up).ok());
+    match value.filter(|it| !it.is_empty()).ok_or(SaveError::Missing)? {
+        value if value.len() > BYTES_MAX => Err(SaveError::TooLong),
+        value => Ok(value),
     }
 }
 
@@ -79,7 +51,7 @@ fn part_of(output: &str, pointer: Option<&str>) -> Option<String> {
 
 #[cfg(test)]
 mod tests {
-    use super::OutputPart;
+    use super::{Page, Source};
     use serde_json::json;
 
     #[test]
@@ -93,9 +65,13 @@ mod tests {
             (json!("{body:/token}"), "[WARN] old flag\n{\"token\": \"a\"}\ndone", Some("a")),
             (json!("{body}"), "\n", None),
             (json!("{body}"), &long, None),
+            (json!("{header:Location}"), "", Some("/7")),
+            (json!({"200": "old", "201": "{body}"}), "new", Some("new")),
         ] {
-            let part: OutputPart = serde_json::from_value(part).unwrap();
-            assert_eq!(part.find_in(output).ok().as_deref(), expected, "{part:?}");
+            let part: Source = serde_json::from_value(part).unwrap();
+            let headers = [("location".to_owned(), "/7".to_owned())].into();
+            let output = Page { text: output.to_owned(), status: 201, headers };
+            assert_eq!(super::find(&part, &output).ok().as_deref(), expected, "{part:?}");
         }
     }
 }

@@ -1,15 +1,17 @@
 //! Commands and requests of a system's file that are not client operations: `[cluster]`, `[leader]`
 //! and `[faults.NAME]`.
 
-use super::saving::OutputPart;
 use serde::de::value::{MapAccessDeserializer, SeqAccessDeserializer};
 use serde::de::{self, MapAccess, SeqAccess, Visitor};
 use serde::{Deserialize, Deserializer, Serialize};
 use std::collections::BTreeMap;
 use std::fmt;
 use std::time::Duration;
-use targets_clients::description::Command;
-use targets_clients::drivers::ClientConfig;
+use targets_clients::description::{Command, Meanings, Request};
+use targets_clients::drivers::{
+    ClientConfig, Operation, Source, one_or_several, remove_secret_headers,
+};
+use targets_core::saved_values::names_in;
 use targets_core::user_input::parse_duration;
 
 /// How long a command may take, and a readiness check may fail, by default.
@@ -58,6 +60,13 @@ impl ClusterSteps {
         self.prepare.is_empty() && self.version.is_empty() && self.all().next().is_none()
     }
 
+    pub(super) fn all_mut(&mut self) -> impl Iterator<Item = &mut Step> {
+        let Self { prepare, after_start, setup, ready, verify, assert, teardown, version, .. } =
+            self;
+        let lists = [prepare, after_start, setup, ready, verify, teardown, version];
+        lists.into_iter().chain(assert.values_mut()).flatten()
+    }
+
     /// The steps that need running nodes, except `version`, which a run can do without.
     pub(super) fn all(&self) -> impl Iterator<Item = &Step> {
         let invariants = self.verify.iter().chain(self.assert.values().flatten());
@@ -73,7 +82,7 @@ impl ClusterSteps {
 pub struct Step {
     /// A command, which succeeds with exit code 0.
     pub run: Option<Command>,
-    /// `GET /path` or `GET :8008/path`, which succeeds with a status from 200 to 299.
+    /// `GET /path` or `GET :8008/path`, the first request of [`Step::operation`].
     pub request: Option<String>,
     /// A text that the output or the body must contain as well.
     pub contains: Option<String>,
@@ -89,12 +98,24 @@ pub struct Step {
     /// Beside those of `[client.headers]`.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub(super) headers: BTreeMap<String, String>,
+    /// The responses that are a success; by default any status from 200 to 299.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) ok: Option<Meanings>,
+    /// The responses after which the request is sent again.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) again: Option<Meanings>,
+    /// The responses with which the step succeeds without its later requests.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) done: Option<Meanings>,
+    /// The requests that follow.
+    #[serde(deserialize_with = "one_or_several", skip_serializing_if = "Vec::is_empty")]
+    pub(super) then: Vec<Operation>,
     /// The parts of its output that become `{saved:NAME}`.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
-    pub(super) saves: BTreeMap<String, OutputPart>,
-    /// Whether it is repeated until its timeout.
+    pub(super) saves: BTreeMap<String, Source>,
+    /// Whether it is repeated until its timeout, or how often at most.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub(super) retry: Option<bool>,
+    pub(super) retry: Option<Retry>,
     /// Whether it runs while the nodes start, because they are not ready without it.
     #[serde(rename = "before-ready", skip_serializing_if = "std::ops::Not::not")]
     pub(super) before_ready: bool,
@@ -109,7 +130,64 @@ pub struct Step {
     pub(super) is_on_controller: bool,
 }
 
+#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(untagged, expecting = "expected true, false or a number of further attempts")]
+pub(super) enum Retry {
+    UntilTimeout(bool),
+    Times(u8),
+}
+
+impl Retry {
+    pub(super) fn allows_another_after(self, attempts: u32) -> bool {
+        match self {
+            Self::UntilTimeout(is_retried) => is_retried,
+            Self::Times(times) => attempts <= u32::from(times),
+        }
+    }
+}
+
 impl Step {
+    /// Its requests, as a client's operation has them. Nothing for a command.
+    pub(super) fn operation(&self) -> Option<Operation> {
+        let Self { request, body, headers, ok, again, done, saves, then, .. } = self.clone();
+        let request =
+            Request { send: request?, body, ok: ok.unwrap_or_default(), fail: Meanings::default() };
+        let mut operation = Operation::with_headers(request, headers);
+        operation.again = again;
+        operation.done = done;
+        operation.saves = saves;
+        operation.then = then;
+        Some(operation)
+    }
+
+    /// Removes what must not be stored.
+    pub(super) fn redact(&mut self) {
+        remove_secret_headers(&mut self.headers);
+        self.then.iter_mut().for_each(|it| remove_secret_headers(&mut it.headers));
+    }
+
+    /// The method and path of each of its requests.
+    pub(super) fn request_lines(&self) -> impl Iterator<Item = &String> {
+        self.request.iter().chain(self.then.iter().map(|it| &it.request.send))
+    }
+
+    /// What its command or any of its requests saves.
+    pub(super) fn all_saves(&self) -> impl Iterator<Item = (&String, &Source)> {
+        self.saves.iter().chain(self.then.iter().flat_map(|it| &it.saves))
+    }
+
+    pub(super) fn saves_values(&self) -> bool {
+        self.all_saves().next().is_some()
+    }
+
+    /// The names of `{saved:NAME}` that other steps have to save before it.
+    pub(super) fn needed_values(&self) -> Vec<String> {
+        let own = Self { then: Vec::new(), ..self.clone() };
+        let text = serde_json::json!(own).to_string();
+        let of_requests = self.operation().map_or_default(|it| it.unsaved_names());
+        names_in(&text).map(str::to_owned).chain(of_requests).collect()
+    }
+
     /// Whether it needs a shell on its node.
     pub(super) fn runs_on_node(&self) -> bool {
         self.run.is_some() && !self.is_on_controller

@@ -137,7 +137,11 @@ impl Types {
             ("body", text, "The body of the request"),
             ("headers", &self.headers, "Headers of the request"),
             ("saves", &named(&self.any), "The parts of the output that become {saved:NAME}"),
-            ("retry", &self.switch, "Whether it is repeated until its timeout"),
+            ("retry", &self.any, "Whether it is repeated until its timeout, or how often at most"),
+            ("ok", &self.responses, "Responses that are a success"),
+            ("again", &self.responses, "Responses after which the request is repeated"),
+            ("done", &self.responses, "Responses with which the step succeeds at once"),
+            ("then", &self.requests, "The requests that follow this one"),
             ("safe", &self.switch, "Whether it may reach a cluster that outlives the run"),
             ("before-ready", &self.switch, "Whether it runs before the nodes are ready"),
         ]);

@@ -12,12 +12,24 @@ impl ClientConfig {
     pub fn literal_secrets(&self) -> Vec<String> {
         // A key that is a single string is a credential, whatever its name.
         let of_keys = self.secret_values().flat_map(|value| literal_secrets("secret", value));
-        let requests = self.operations().values().flat_map(Operation::sequence);
-        let of_requests = requests.flat_map(|Operation { headers, request, .. }| {
-            literal_secrets("", &json!([headers, { "send": request.send }]))
-        });
+        let of_requests = self.operations().values().flat_map(Operation::literal_secrets);
         of_keys.chain(of_requests).collect()
     }
+}
+
+impl Operation {
+    /// The credentials that are written into its requests.
+    pub fn literal_secrets(&self) -> Vec<String> {
+        let of_request = |Self { headers, request, .. }: &Self| {
+            literal_secrets("", &json!([headers, { "send": request.send }]))
+        };
+        self.sequence().flat_map(of_request).collect()
+    }
+}
+
+/// Removes the headers that have a literal credential.
+pub fn remove_secret_headers(headers: &mut std::collections::BTreeMap<String, String>) {
+    headers.retain(|name, value| secrets_in_text(name, value).is_empty());
 }
 
 /// The secrets in a value that is left out of stored runs, and in all its fields.

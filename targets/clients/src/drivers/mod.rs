@@ -43,11 +43,11 @@ pub use encoding::VALUE_BYTES_MAX;
 pub use error::ConfigError;
 pub use http::HttpClient;
 pub use http::IGNORES_IF_NONE_MATCH;
-pub use http::{BODY_BYTES_MAX, HttpProbe, Page, StorableHeaders, storable_headers};
+pub use http::{BODY_BYTES_MAX, Continuation, HttpProbe, Page, StorableHeaders, storable_headers};
+pub use literal_secrets::remove_secret_headers;
 pub use none::NAME as NO_CLIENT;
 pub use program::ProgramClient;
-pub(crate) use request::one_or_several;
-pub use request::{Operation, Source};
+pub use request::{Operation, Source, one_or_several};
 pub use serves::database_interface;
 pub use sql::forms::SqlForms;
 pub use stdio::{NAME as STDIO, start_relay};
@@ -251,7 +251,7 @@ pub fn status_of(address: &str, patience: std::time::Duration) -> Result<u16, St
     );
     let response =
         sockets.into_iter().find_map(|socket| probe.fetch("GET", socket, path, patience));
-    Ok(response.ok_or("no response")?.0)
+    Ok(response.ok_or("no response")?.status)
 }
 
 /// The function with which a client is asked whether its node leads. The result is nil if it does

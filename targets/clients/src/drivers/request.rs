@@ -1,6 +1,7 @@
-//! The HTTP requests of one operation, of `[client]` or of `[workload]`.
+//! The HTTP requests of one operation, of `[client]` or of `[workload]`, or of one step.
 
 use super::error::ConfigError;
+use crate::answer::{Heard, best_rule};
 use crate::description::{Meanings, Request};
 use crate::template;
 use serde::de::value::{MapAccessDeserializer, SeqAccessDeserializer};
@@ -23,10 +24,10 @@ const RESULT_PLACEHOLDERS: &[&str] =
 #[serde(from = "Table", rename_all = "kebab-case")]
 pub struct Operation {
     #[serde(flatten)]
-    pub(crate) request: Request,
+    pub request: Request,
     /// Beside those of `[client.headers]`.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
-    pub(crate) headers: BTreeMap<String, String>,
+    pub headers: BTreeMap<String, String>,
     /// Of `read`: where its response has the version of the value.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) version: Option<Source>,
@@ -35,27 +36,34 @@ pub struct Operation {
     pub(crate) retry: Option<u8>,
     /// What later requests get as `{saved:NAME}`.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
-    pub(crate) saves: BTreeMap<String, Source>,
+    pub saves: BTreeMap<String, Source>,
     /// The responses after which this request is sent again.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) again: Option<Meanings>,
+    pub again: Option<Meanings>,
     /// The responses with which the operation succeeds without its later requests.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) done: Option<Meanings>,
+    pub done: Option<Meanings>,
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub(crate) read_only: bool,
     /// Whether it may be sent to a cluster that outlives the run, whatever it writes.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub(crate) safe: bool,
     #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub(crate) then: Vec<Operation>,
+    pub then: Vec<Operation>,
 }
 
 /// Where a response has a value, such as `{header:ETag}`.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-#[serde(untagged, expecting = "expected a text such as \"{body:/id}\", or one for each status")]
+#[serde(
+    untagged,
+    expecting = "expected a text such as \"{body:/id}\", one for each status, or { pattern = 'REGEX' }"
+)]
 pub enum Source {
     Text(String),
+    /// The first group of the first match in the body, or the whole match.
+    Match {
+        pattern: String,
+    },
     ByResponse(BTreeMap<String, String>),
 }
 
@@ -68,11 +76,44 @@ impl Source {
         }
     }
 
-    fn check(&self) -> Result<(), ConfigError> {
+    /// Its value in a response. `fill` expands a template.
+    pub fn find(
+        &self,
+        status: u16,
+        body: &str,
+        fill: impl FnOnce(&str) -> Option<String>,
+    ) -> Option<String> {
         match self {
-            Self::Text(text) => check_placeholders(text, RESULT_PLACEHOLDERS),
-            Self::ByResponse(texts) => check_results(&Meanings::Results(texts.clone())),
+            Self::Text(template) => fill(template),
+            Self::Match { pattern } => {
+                let groups = regex::Regex::new(pattern).ok()?.captures(body)?;
+                Some(groups.get(1).or(groups.get(0))?.as_str().to_owned())
+            }
+            Self::ByResponse(templates) => {
+                let rules = Meanings::Results(templates.clone()).rules().ok()?;
+                fill(best_rule(&rules, Heard { status, body: body.as_bytes() })?.result.as_ref()?)
+            }
         }
+    }
+
+    /// Checks it, given the placeholders that its templates may have.
+    pub fn check_with(&self, placeholders: &[&str]) -> Result<(), ConfigError> {
+        match self {
+            Self::Text(template) => check_placeholders(template, placeholders),
+            Self::Match { pattern } => {
+                regex::Regex::new(pattern).map(drop).map_err(|error| error.to_string().into())
+            }
+            Self::ByResponse(templates) => {
+                Meanings::Results(templates.clone()).rules()?;
+                templates
+                    .values()
+                    .try_for_each(|template| check_placeholders(template, placeholders))
+            }
+        }
+    }
+
+    fn check(&self) -> Result<(), ConfigError> {
+        self.check_with(RESULT_PLACEHOLDERS)
     }
 }
 
@@ -103,7 +144,7 @@ struct Table {
 }
 
 /// Unlike an untagged enum, it keeps the error of a table.
-pub(crate) fn one_or_several<'de, D: Deserializer<'de>>(
+pub fn one_or_several<'de, D: Deserializer<'de>>(
     deserializer: D,
 ) -> Result<Vec<Operation>, D::Error> {
     struct Requests;
@@ -186,7 +227,7 @@ impl Operation {
     }
 
     /// The names of `{saved:NAME}` that no earlier request saves, so that a step has to.
-    pub(super) fn unsaved_names(&self) -> Vec<String> {
+    pub fn unsaved_names(&self) -> Vec<String> {
         let (mut saved, mut unsaved) = (BTreeSet::new(), Vec::new());
         for it in self.sequence() {
             let text = serde_json::json!([it.request, it.headers, it.done, it.saves]).to_string();
@@ -245,6 +286,25 @@ impl Operation {
             );
         }
         self.sequence().flat_map(|it| it.saves.values()).try_for_each(Source::check)
+    }
+
+    /// A step has no outcome in the history, and any of its requests may save for later steps.
+    pub fn check_as_step(&self) -> Result<(), ConfigError> {
+        let has_key_of_operations = |it: &Self| {
+            it.version.is_some() || it.read_only || it.request.fail != Meanings::default()
+        };
+        if self.then.iter().any(|it| !it.then.is_empty() || it.retry.is_some() || it.safe) {
+            return Err("`then`, `retry` and `safe` belong to the first request".into());
+        }
+        if self.then.iter().any(has_key_of_operations) {
+            return Err("`version`, `fail` and `read-only` apply only to operations".into());
+        }
+        for it in self.sequence() {
+            for responses in it.again.iter().chain(&it.done).chain([&it.request.ok]) {
+                responses.rules()?;
+            }
+        }
+        Ok(())
     }
 
     fn check_request(&self) -> Result<(), ConfigError> {

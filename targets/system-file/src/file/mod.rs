@@ -228,8 +228,8 @@ impl SystemFile {
     /// The ports that the requests of its steps name, as in `GET :8008/primary`.
     pub fn request_ports(&self) -> Vec<u16> {
         let steps = self.steps();
-        let port = |request: String| request.split_once(" :")?.1.split('/').next()?.parse().ok();
-        steps.filter_map(|step| port(step.request?)).collect()
+        let port = |request: &String| request.split_once(" :")?.1.split('/').next()?.parse().ok();
+        steps.flat_map(|step| Vec::from_iter(step.request_lines().filter_map(port))).collect()
     }
 
     /// How a process of this role starts, given what has happened to its node.

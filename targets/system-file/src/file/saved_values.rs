@@ -24,7 +24,9 @@ impl SystemFile {
     pub(super) fn check_saved_values(&self) -> Result<(), ConfigError> {
         let ClusterSteps { prepare, setup, after_start, ready, reuse_setup, .. } = &self.cluster;
         let saving = || setup.iter().chain(after_start).chain(ready);
-        let known = Vec::from_iter(saving().flat_map(|step| step.saves.keys().cloned()));
+        let known = Vec::from_iter(
+            saving().flat_map(|step| step.all_saves().map(|(name, _)| name.clone())),
+        );
         let without_client = Self { client: Default::default(), workload: None, ..self.clone() };
         let generated =
             self.expanded_workload().map(|it| (it.option(), it.checker, it.model, it.pools));
@@ -43,10 +45,11 @@ impl SystemFile {
             Some(name) => return Err(unknown_name("saved value", name, &known).into()),
             None => {}
         }
-        if *reuse_setup && setup.iter().any(|step| !step.saves.is_empty()) {
+        if *reuse_setup && setup.iter().any(super::super::steps::Step::saves_values) {
             return Err("[cluster] reuse-setup would skip the steps that save values".into());
         }
-        let of_setup = |name: &String| setup.iter().any(|step| step.saves.contains_key(name));
+        let of_setup =
+            |name: &String| setup.iter().any(|step| step.all_saves().any(|it| it.0 == name));
         let is_early = |role: &Role| {
             let waits = self.has_role_after_setup() && role.after.iter().any(|it| it == SETUP);
             self.saved_values_at_start(role).iter().any(|name| !waits || !of_setup(name))
@@ -64,7 +67,7 @@ impl SystemFile {
 }
 
 fn missing_value(step: &Step, saved: &BTreeSet<String>) -> Option<String> {
-    names_used_by(step).into_iter().find(|name| !saved.contains(name))
+    step.needed_values().into_iter().find(|name| !saved.contains(name))
 }
 
 fn cycle(step: &Step, name: &str) -> ConfigError {
@@ -79,7 +82,7 @@ fn check_order(lists: &mut [&[Step]]) -> Result<BTreeSet<String>, ConfigError> {
         list.first().is_some_and(|step| missing_value(step, saved).is_none())
     };
     while let Some(list) = lists.iter_mut().find(|list| can_go_on(list, &saved)) {
-        saved.extend(list[0].saves.keys().cloned());
+        saved.extend(list[0].all_saves().map(|(name, _)| name.clone()));
         *list = &list[1..];
     }
     for step in lists.iter().filter_map(|list| list.first()) {
@@ -91,7 +94,7 @@ fn check_order(lists: &mut [&[Step]]) -> Result<BTreeSet<String>, ConfigError> {
 fn check_rest(steps: &[Step], mut saved: BTreeSet<String>) -> Result<(), ConfigError> {
     for step in steps {
         missing_value(step, &saved).map_or(Ok(()), |name| Err(cycle(step, &name)))?;
-        saved.extend(step.saves.keys().cloned());
+        saved.extend(step.all_saves().map(|(name, _)| name.clone()));
     }
     Ok(())
 }

@@ -37,7 +37,7 @@ impl SystemFile {
         for (path, step) in self.placed_steps().into_iter().filter(|(_, step)| !step.safe) {
             let path = Vec::from_iter(path.iter().map(String::as_str));
             let kind = match &step.request {
-                Some(request) if has_safe_method(request) => continue,
+                Some(_) if step.request_lines().all(|it| has_safe_method(it)) => continue,
                 Some(_) => "request",
                 None => "command",
             };

@@ -4,12 +4,14 @@ use super::SystemFile;
 use crate::FaultCommand;
 use crate::effects::Effects;
 use crate::membership::{MemberStep, Membership};
+use crate::saving;
 use crate::steps::{ClusterSteps, LeaderProbe, RequestLine, Step};
 use checkers_core::service::effects::SUBMIT;
 use serde_json::Value;
 use std::net::{Ipv4Addr, SocketAddr};
 use targets_clients::description::{Command, Ready, Start, without_password};
 use targets_clients::drivers::ConfigError;
+use targets_clients::drivers::Operation;
 use targets_clients::roles::Role;
 use targets_clients::seat::Seat;
 use targets_clients::template::NODES_MAX;
@@ -301,14 +303,24 @@ impl<'a> Validation<'a> {
     fn check_step(&self, step: &Step) -> Result<(), ConfigError> {
         match (&step.run, &step.request) {
             (Some(command), None) => self.check_command(command)?,
-            (None, Some(request)) => check_request("request", &self.seat().fill(request)?)?,
+            (None, Some(_)) => {}
             _ => return Err("a step needs either run or request".into()),
         }
-        if step.request.is_none() && (step.body.is_some() || !step.headers.is_empty()) {
-            return Err("`body` and `headers` need `request`".into());
+        let has_responses = step.ok.is_some() || step.again.is_some() || step.done.is_some();
+        match step.operation() {
+            Some(operation) => self.check_requests_of_step(&operation)?,
+            None if step.body.is_some() || !step.headers.is_empty() => {
+                return Err("`body` and `headers` need `request`".into());
+            }
+            None if has_responses || !step.then.is_empty() => {
+                return Err("`ok`, `again`, `done` and `then` need `request`".into());
+            }
+            None => {}
         }
-        for (name, part) in &step.saves {
-            part.check().map_err(|error| format!("saves.{name}: {error}"))?;
+        for (name, source) in step.all_saves() {
+            source
+                .check_with(saving::PLACEHOLDERS)
+                .map_err(|error| format!("saves.{name}: {error}"))?;
         }
         if step.contains.is_some() && step.equals.is_some() {
             return Err("a step takes either contains or equals".into());
@@ -316,10 +328,18 @@ impl<'a> Validation<'a> {
         step.contains
             .iter()
             .chain(&step.equals)
-            .chain(&step.body)
-            .chain(step.headers.values())
             .try_for_each(|it| self.seat().fill(it).map(drop))?;
         self.check_selector(step.on.as_deref())
+    }
+
+    fn check_requests_of_step(&self, operation: &Operation) -> Result<(), ConfigError> {
+        for it in operation.sequence() {
+            check_request("request", &self.seat().fill(&it.request.send)?)?;
+            for text in it.request.body.iter().chain(it.headers.values()) {
+                self.seat().fill(text)?;
+            }
+        }
+        operation.check_as_step()
     }
 
     fn check_leader(&self, probe: &LeaderProbe) -> Result<(), ConfigError> {
@@ -364,7 +384,7 @@ fn check_lifecycle_keys(cluster: &ClusterSteps) -> Result<(), ConfigError> {
     let others = || {
         [prepare, verify, teardown, version].into_iter().chain(cluster.assert.values()).flatten()
     };
-    if others().any(|step| !step.saves.is_empty() || step.retry.is_some()) {
+    if others().any(|step| step.saves_values() || step.retry.is_some()) {
         return Err("`saves` and `retry` apply only to setup, after-start and ready".into());
     }
     let later_setup = setup.iter().skip_while(|step| step.before_ready);

@@ -10,6 +10,7 @@
 //! check of recovery decides how long a node may take.
 
 use super::{Operator, StepError};
+use crate::steps::Retry;
 use crate::steps::{Step, Timeout};
 use parking_lot::MutexGuard;
 use std::collections::BTreeMap;
@@ -226,19 +227,22 @@ impl Operator {
         let (since, timeout) = (Instant::now(), Timeout::or_default(step.timeout));
         // Others use an existing service, so its setup is repeated only if the file says so.
         let by_default = list != StepList::Setup || !self.config.description.runs_already();
-        let is_retried = step.retry.unwrap_or(by_default);
+        let retry = step.retry.unwrap_or(Retry::UntilTimeout(by_default));
         let attempt_timeout = match list {
             StepList::Setup | StepList::AfterStart => timeout,
             StepList::Ready => timeout.min(ATTEMPT_MAX),
         };
         let mut first = None;
+        let mut attempts = 0;
         while !cancelled() {
+            attempts += 1;
             let result = self.run(step, node, attempt_timeout, cancelled);
             let is_logged = list != StepList::Ready && (result.is_ok() || first.is_none());
             let result = if is_logged { self.logged(step, node, result) } else { result };
             let Err(last) = result else { break };
             let first = first.get_or_insert_with(|| last.clone()).clone();
-            let failure = Failure { first, last, since, timeout: is_retried.then_some(timeout) };
+            let timeout = retry.allows_another_after(attempts).then_some(timeout);
+            let failure = Failure { first, last, since, timeout };
             if !cancelled() && gives_up(&failure) {
                 return Err(failure.into());
             }

@@ -2,25 +2,28 @@
 //! readiness, teardown, leader probes and faults.
 
 mod lifecycle;
+mod requests;
 
 use super::SystemConfig;
 use super::conditions::{StepFailure, inequality};
 use super::member_state::MemberState;
 use super::membership::Membership;
-use super::steps::{RequestLine, Step, Timeout, shown};
+use super::saving;
+use super::steps::{Step, Timeout, shown};
 use lifecycle::BackgroundJobs;
 use parking_lot::Mutex;
+use requests::{Requests, save_values};
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::io::Write;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
+use std::time::Instant;
 use targets_clients::description::Command;
-use targets_clients::drivers::{HttpProbe, Page};
+use targets_clients::drivers::Page;
 use targets_clients::roles::Topology;
 use targets_clients::seat::Seat;
-use targets_clients::template::{escape_for_url, escape_in_body};
 use targets_core::address_book::AddressBook;
 use targets_core::links::NodeId;
 use targets_core::saved_values;
@@ -297,13 +300,11 @@ impl Operator {
         timeout: Duration,
         cancelled: &dyn Fn() -> bool,
     ) -> Result<String, StepError> {
-        let (mut result, mut page) = self.run_unmasked(step, (node, subject), timeout, cancelled);
+        let (result, mut page) = self.run_unmasked(step, (node, subject), timeout, cancelled);
         // A step that fails may have printed its secret all the same.
-        let has_value = || step.saves.values().any(|part| part.find_in(&page.text).is_ok());
-        if result.is_ok() && !step.saves.is_empty() || has_value() {
-            let output = std::mem::replace(&mut page.text, WITHHELD.to_owned());
-            result = result
-                .and_then(|()| save_values(step, node, &output).map_err(StepFailure::Unusable));
+        let has_value = || step.all_saves().any(|(_, source)| saving::find(source, &page).is_ok());
+        if result.is_ok() && step.saves_values() || has_value() {
+            page.text = WITHHELD.to_owned();
         }
         masked_result(step, node, result, &page.text)
     }
@@ -323,11 +324,12 @@ impl Operator {
         let seat = Seat { data, non_members, shared, ..Seat::new(subject.0.into(), &nodes) };
         let mut output = Page::default();
         let mut attempt = || {
-            if let Some(name) = saved_values::first_missing_in(&serde_json::json!(step).to_string())
-            {
+            let mut needed = step.needed_values().into_iter();
+            if let Some(name) = needed.find(|name| saved_values::get(name).is_none()) {
                 return Err(StepFailure::Unusable(format!("no step has saved {name} yet")));
             }
-            match (&step.run, &step.request) {
+            let operation = step.operation();
+            let saves = match (&step.run, &operation) {
                 (Some(command), _) => {
                     let controller = self.controller.as_ref().filter(|_| step.is_on_controller);
                     let shell = controller
@@ -348,18 +350,31 @@ impl Operator {
                             shell.run_offline(&NodeCommand { words, ..command.clone() }, cancelled);
                     }
                     result?;
+                    &step.saves
                 }
-                (None, _) => self.fetch(step, seat, timeout, &mut output)?,
-            }
+                (None, Some(operation)) => {
+                    let request = Requests {
+                        operator: self,
+                        node,
+                        seat,
+                        deadline: Instant::now() + timeout,
+                        cancelled,
+                    };
+                    &request.send_all(operation, &mut output)?.saves
+                }
+                (None, None) => {
+                    return Err(StepFailure::unusable("a step needs either run or request"));
+                }
+            };
             let fill = |text: &str| seat.fill(text).map_err(StepFailure::unusable);
             if let Some(wanted) = &step.equals {
-                let mismatch = inequality(&fill(wanted)?, &output.text);
-                return mismatch.map_or(Ok(()), |it| Err(it.into()));
+                inequality(&fill(wanted)?, &output.text).map_or(Ok(()), Err)?;
             }
-            match fill(step.contains.as_deref().unwrap_or_default())? {
-                wanted if output.text.contains(&wanted) => Ok(()),
-                wanted => Err(StepFailure::MissingText(wanted)),
+            let wanted = fill(step.contains.as_deref().unwrap_or_default())?;
+            if !output.text.contains(&wanted) {
+                return Err(StepFailure::MissingText(wanted));
             }
+            save_values(saves, node, &output)
         };
         (attempt(), output)
     }
@@ -381,59 +396,6 @@ impl Operator {
         let (words, environment) = filled().map_err(|error| error.to_string())?;
         Ok(NodeCommand { words, environment, directory: self.config.folder.clone(), timeout })
     }
-
-    fn fetch(
-        &self,
-        step: &Step,
-        seat: Seat<'_>,
-        timeout: Duration,
-        output: &mut Page,
-    ) -> Result<(), StepFailure> {
-        let SystemConfig { folder, description, ready_headers, .. } = &self.config;
-        let fill =
-            |text: &str, escape| seat.fill_escaped(text, escape).map_err(StepFailure::unusable);
-        let request = fill(step.request.as_deref().unwrap_or_default(), escape_for_url)?;
-        let body = step.body.as_deref().unwrap_or_default();
-        let body = fill(body, escape_in_body(body))?;
-        let header =
-            |(name, value): (&String, &String)| Ok((name.clone(), fill(value, str::to_owned)?));
-        let headers = step.headers.iter().map(header).collect::<Result<Vec<_>, StepFailure>>()?;
-        let line = RequestLine::parse(&request)
-            .ok_or_else(|| StepFailure::unusable("expected a method and a path"))?;
-        let client_port = || {
-            targets_clients::drivers::port(&description.system, &description.direct_client(), seat)
-        };
-        let port = line.port.map_or_else(client_port, Ok).map_err(StepFailure::unusable)?;
-        let address = SocketAddr::new(seat.nodes[seat.me].ip(), port);
-        let probe = HttpProbe::new(folder, &description.client, ready_headers);
-        let probe = probe.and_then(|it| it.with_content(&headers, body));
-        let probe = probe.map_err(StepFailure::unusable)?;
-        // Entering the clients' network is for good, so it takes a thread.
-        let response = std::thread::scope(|scope| {
-            let fetch = || {
-                self.network
-                    .enter()
-                    .ok()
-                    .and_then(|()| probe.fetch(line.method, address, line.path, timeout))
-            };
-            scope.spawn(fetch).join().ok().flatten()
-        });
-        let (status, page) =
-            response.ok_or_else(|| StepFailure::Unusable(format!("no response from {address}")))?;
-        *output = page;
-        if (200..300).contains(&status) { Ok(()) } else { Err(StepFailure::Status(status)) }
-    }
-}
-
-/// Saves all of a step's values, or none.
-fn save_values(step: &Step, node: NodeId, output: &str) -> Result<(), String> {
-    let found = step.saves.iter().map(|(name, part)| {
-        Ok((name, part.find_in(output).map_err(|error| format!("cannot save {name}: {error}"))?))
-    });
-    for (name, value) in found.collect::<Result<Vec<_>, String>>()? {
-        saved_values::save_on_node(node.0.into(), name, &value);
-    }
-    Ok(())
 }
 
 /// The end of a step as it may be stored and shown.

@@ -31,6 +31,7 @@ pub use exchange::BODY_BYTES_MAX;
 pub(super) use headers::is_public as is_public_header;
 pub use headers::{StorableHeaders, storable_headers};
 pub use readiness::{HttpProbe, Page};
+pub use sequence::Continuation;
 
 use super::address::NodeUrl;
 use super::encoding::{self, Encoding};

@@ -8,7 +8,8 @@ use super::login::{Login, LoginStep};
 use super::sequence::POLL_PAUSE_MAX;
 use super::{Message, tls_of};
 use bytes::Bytes;
-use hyper::header::{CONTENT_TYPE, HeaderMap, HeaderValue, LINK};
+use hyper::header::{CONTENT_TYPE, HeaderMap, HeaderValue};
+use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::path::Path;
 use std::time::Duration;
@@ -24,8 +25,10 @@ const REDIRECTS_MAX: usize = 5;
 #[derive(Debug, Default)]
 pub struct Page {
     pub text: String,
-    /// The values of the `Link` headers, separated by commas.
-    pub links: String,
+    /// 0 for a command.
+    pub status: u16,
+    /// By their names in lower case. The values of a repeated one are separated by commas.
+    pub headers: BTreeMap<String, String>,
 }
 
 /// Asks a node whether it is ready.
@@ -82,19 +85,19 @@ impl HttpProbe {
     /// Whether the node at `address` answers with a success. Without all headers the probe cannot
     /// expect one, and accepts the refusal of a server that is up.
     pub fn is_ready(&self, address: SocketAddr, path: &str, patience: Duration) -> bool {
-        let status = self.fetch("GET", address, path, patience).map(|(status, _)| status);
+        let status = self.fetch("GET", address, path, patience).map(|page| page.status);
         let accepted = if self.lacks_header { 200..500 } else { 200..300 };
         status.is_some_and(|status| accepted.contains(&status))
     }
 
-    /// The status and the body of the response, if one comes in time.
+    /// The response, if one comes in time.
     pub fn fetch(
         &self,
         method: &str,
         address: SocketAddr,
         path: &str,
         patience: Duration,
-    ) -> Option<(u16, Page)> {
+    ) -> Option<Page> {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().ok()?;
         let response = runtime.block_on(async {
             let deadline = Instant::now() + patience;
@@ -103,9 +106,13 @@ impl HttpProbe {
                 .ok()
                 .flatten()
         })?;
-        let links = response.headers.get_all(LINK).iter().filter_map(|it| it.to_str().ok());
-        let (text, links) = (String::from_utf8_lossy(&response.body), Vec::from_iter(links));
-        Some((response.status, Page { text: text.into_owned(), links: links.join(",") }))
+        let values = |name: &hyper::header::HeaderName| {
+            let values = response.headers.get_all(name).iter().filter_map(|it| it.to_str().ok());
+            (name.to_string(), Vec::from_iter(values).join(","))
+        };
+        let headers = response.headers.keys().map(values).collect();
+        let text = String::from_utf8_lossy(&response.body).into_owned();
+        Some(Page { text, status: response.status, headers })
     }
 
     async fn send_in_session(

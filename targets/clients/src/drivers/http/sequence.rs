@@ -86,6 +86,41 @@ impl Stage {
     }
 }
 
+/// What follows a response to one request of a step.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Continuation {
+    /// The same request is sent again.
+    Again,
+    /// The next request is sent, if there is one.
+    Next,
+    /// The step has succeeded without its later requests.
+    Done,
+    /// The response is not listed.
+    Failed,
+}
+
+impl Operation {
+    /// Without `ok`, any status from 200 to 299 is a success. The rules must have been checked.
+    pub fn continuation(&self, status: u16, body: &str) -> Continuation {
+        let heard = Heard { status, body: body.as_bytes() };
+        let Ok(stage) = Stage::new(self, false) else { return Continuation::Failed };
+        let is_success = if self.request.ok == Meanings::default() {
+            (200..300).contains(&status)
+        } else {
+            matches!(stage.table.meaning(heard), Meaning::Done(_))
+        };
+        if stage.asks_again(heard) {
+            Continuation::Again
+        } else if stage.ends_early(heard) {
+            Continuation::Done
+        } else if is_success {
+            Continuation::Next
+        } else {
+            Continuation::Failed
+        }
+    }
+}
+
 /// Fails with the name of a value that the response lacks.
 pub(super) fn values_to_save<'a>(
     saves: &'a BTreeMap<String, Source>,
@@ -96,14 +131,11 @@ pub(super) fn values_to_save<'a>(
     let text = String::from_utf8_lossy(&response.body);
     let json = crate::exact_json::parse(&text).ok();
     let find = |source: &Source| {
-        let wanted = match source {
-            Source::Text(wanted) => wanted.clone(),
-            Source::ByResponse(texts) => {
-                let rules = Meanings::Results(texts.clone()).rules().ok()?;
-                best_rule(&rules, response.heard())?.result.clone()?
-            }
+        let fill = |template: &str| {
+            extract(template, op, (&text, json.as_ref()), &look_up(response, saved))
         };
-        extract(&wanted, op, (&text, json.as_ref()), &look_up(response, saved))
+        source
+            .find(response.status, &text, fill)
             .filter(|value| value.len() <= saved_values::BYTES_MAX)
     };
     saves.iter().map(|(name, source)| Ok((name.clone(), find(source).ok_or(&**name)?))).collect()
