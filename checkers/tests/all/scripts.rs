@@ -279,8 +279,8 @@ fn judgement(judgement: &Judgement) -> String {
     for (name, figure) in judgement.figures.iter().filter(|(_, figure)| figure != "0") {
         line!(text, "  {name}: {figure}");
     }
-    if !judgement.violated.is_empty() {
-        line!(text, "  violated: {}", judgement.violated.join(", "));
+    for rule in &judgement.violated {
+        line!(text, "  violated: {rule}");
     }
     for reason in judgement.verdict.reasons().iter().copied().filter(|it| *it != Reason::Undecided)
     {

@@ -90,7 +90,8 @@ mod tests {
     fn warnings_and_options_become_statements_and_checks() {
         let options = json!([["reads", "lease"], ["checks", "durability, audit"], ["note", "c"]]);
         let warnings = "a\nand [b] [late-exit]\nthe run was stopped early: b";
-        let mut record = json!({ "format": 1, "facts": { "environment_warning": warnings, "options": options } });
+        let facts = json!({ "environment_warning": warnings, "options": options });
+        let mut record = json!({ "format": 1, "facts": facts });
         super::upgrade_record(&mut record);
         let statements = json!([
             { "kind": "warning", "code": "late-exit", "text": "a\nand [b]" },

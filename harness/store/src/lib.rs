@@ -301,8 +301,8 @@ impl RunDir {
             format_1::upgrade_record(&mut fields);
         } else if format != Some(FORMAT.into()) {
             return Err(Failure::Usage(format!(
-                "{} has format {}, but this version of tribunal reads formats 1 and {FORMAT}\nuse the \
-                 version that recorded the run",
+                "{} has format {}, but this version of tribunal reads formats 1 and {FORMAT}\n\
+                 use the version that recorded the run",
                 path.display(),
                 format.map_or("none".to_owned(), |format| format.to_string()),
             )));

@@ -281,8 +281,15 @@ pub(crate) fn facts(operations: usize) -> RunFacts {
         workload: "register".to_owned(),
         faults: FAULTS.iter().map(|fault| fault.2.to_owned()).collect(),
         environment: "none: a generated history".to_owned(),
-        enforced_checks: None, own_checkers: None,
-statements: vec![reports::Statement { kind: reports::StatementKind::Warning, code: checkers_core::reason::Reason::Other, text: "This is a synthetic specimen: no system was on trial, every operation is generated.".to_owned() }],
+        enforced_checks: None,
+        own_checkers: None,
+        statements: vec![reports::Statement {
+            kind: reports::StatementKind::Warning,
+            code: checkers_core::reason::Reason::Other,
+            text: "This is a synthetic specimen: no system was on trial, every operation is \
+                   generated."
+                .to_owned(),
+        }],
         simulated: false,
         seed: 7,
         nodes: 5,

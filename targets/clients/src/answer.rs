@@ -526,7 +526,8 @@ mod tests {
         for result in ["null", "[]", r#"[["w",1,6]]"#, r#"[["w",2,5]]"#, r#"[["r",1,5]]"#] {
             let outcome = program_says(Interface::Txn, "txn", r#"[["w",1,5]]"#, result);
             assert!(
-                matches!(&outcome, Outcome::Info(error) if ErrorCode::of(error) == ErrorCode::Unreadable),
+                matches!(&outcome, Outcome::Info(error)
+                    if ErrorCode::of(error) == ErrorCode::Unreadable),
                 "{result}"
             );
         }

@@ -12,18 +12,21 @@
 //! The two questions are independent. This module has the parts of the file; the keys of `[client]`
 //! belong to the drivers in [`clients`](crate::drivers).
 
+use super::roles::OneOrSeveral;
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use std::collections::BTreeMap;
 
 /// How a system starts.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case")]
 pub struct Start {
     /// What it is called in reports.
     pub name: String,
     /// How many nodes it has.
     #[serde(default = "three", deserialize_with = "super::node_counts::default_count")]
+    #[schemars(with = "OneOrSeveral<u8>")]
     pub nodes: u8,
     /// The command of a node, as one text or word by word. It has to stay in the foreground.
     #[serde(default, skip_serializing_if = "Command::is_missing")]
@@ -72,7 +75,7 @@ fn three() -> u8 {
 }
 
 /// A program with its arguments.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(untagged, expecting = "expected a command as a string or a list of arguments")]
 pub enum Command {
     /// As in a shell, without anything that only a shell does.
@@ -111,7 +114,7 @@ impl Command {
 }
 
 /// A protocol of nodes that read and write messages.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub enum Speaks {
     /// Maelstrom's: a line of JSON for each message, on standard input and output.
@@ -119,7 +122,7 @@ pub enum Speaks {
 }
 
 /// What is to be done where a program is missing.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
 #[serde(untagged, expecting = "expected an install command, or `version` and `install`")]
 pub enum Need {
     /// The command that installs it.
@@ -152,7 +155,7 @@ impl Need {
 }
 
 /// How a node shows that it is ready.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(untagged, expecting = "expected a port such as 8080, or a request such as `GET /health`")]
 pub enum Ready {
     /// It listens on this port.
@@ -213,7 +216,7 @@ impl Isolation {
 }
 
 /// An operation as a request by HTTP, and what its answers mean.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Request {
     /// `PUT /kv/{key}`.
@@ -230,7 +233,7 @@ pub struct Request {
 }
 
 /// Answers, and what they say.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(
     untagged,
     expecting = "expected a status, a list of statuses, or a table that maps statuses to results"

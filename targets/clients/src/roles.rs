@@ -2,6 +2,7 @@
 
 use super::description::{Command, Ready, Start};
 use checkers_core::sorting::SharedSort;
+use schemars::JsonSchema;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::Value;
@@ -10,7 +11,7 @@ use targets_core::links::NodeId;
 use targets_core::node_names::NodeLabel;
 
 /// One kind of process. What it leaves out is taken from `[system]`.
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields, rename_all = "kebab-case")]
 #[non_exhaustive]
 pub struct Role {
@@ -39,6 +40,7 @@ pub struct Role {
     pub faults: Option<bool>,
     /// The roles that are ready before its first start, and `setup` for `[cluster] setup`.
     #[serde(deserialize_with = "one_or_several", skip_serializing_if = "Vec::is_empty")]
+    #[schemars(with = "OneOrSeveral<String>")]
     pub after: Vec<String>,
     /// Whether it is restarted when it exits, and may exit during faults; by default a worker is.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -59,6 +61,15 @@ pub struct Role {
     pub upgrade: Option<Upgrade>,
 }
 
+/// The schema of a key that [`one_or_several`] reads.
+#[derive(Debug, JsonSchema)]
+#[serde(untagged)]
+#[schemars(description = "")]
+pub enum OneOrSeveral<T> {
+    One(T),
+    Several(Vec<T>),
+}
+
 pub fn one_or_several<'de, D, T>(deserializer: D) -> Result<Vec<T>, D::Error>
 where
     D: Deserializer<'de>,
@@ -70,7 +81,7 @@ where
 }
 
 /// The second version of a role.
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 #[non_exhaustive]
 pub struct Upgrade {

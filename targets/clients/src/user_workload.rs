@@ -3,6 +3,7 @@
 use crate::argument_template::{self, Pools};
 use crate::description::{Command, Meanings, Request};
 use crate::drivers::{ClientConfig, ClientDriver, ConfigError, Operation, Source, one_or_several};
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use std::collections::BTreeMap;
@@ -24,7 +25,7 @@ pub const TEXT_CLIENTS: [&str; 3] = ["redis", "postgres", "mysql"];
 const REJECTIONS: [u16; 11] = [400, 404, 405, 406, 409, 410, 412, 413, 415, 422, 429];
 
 /// What clients do, and who checks it.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[non_exhaustive]
 pub struct UserWorkload {
@@ -48,7 +49,7 @@ pub struct UserWorkload {
 }
 
 /// One kind of operation.
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields, rename_all = "kebab-case")]
 #[non_exhaustive]
 pub struct UserOperation {
@@ -87,22 +88,30 @@ pub struct UserOperation {
     /// The request line, or the whole text for a client that does not speak HTTP.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub send: Option<String>,
+    /// The request body.
     #[serde(skip_serializing_if = "Option::is_none")]
     body: Option<String>,
+    /// Responses that mean the operation took effect.
     #[serde(skip_serializing_if = "Option::is_none")]
     ok: Option<Meanings>,
+    /// Responses that mean the operation definitely did not take effect.
     #[serde(skip_serializing_if = "Option::is_none")]
     fail: Option<Meanings>,
+    /// Headers of this request.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     headers: BTreeMap<String, String>,
     /// How often it is repeated while its outcome is unknown.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub retry: Option<u8>,
+    /// Responses after which the request is repeated.
     #[serde(skip_serializing_if = "Option::is_none")]
     again: Option<Meanings>,
+    /// Responses with which the operation succeeds at once.
     #[serde(skip_serializing_if = "Option::is_none")]
     done: Option<Meanings>,
+    /// The requests that follow this one.
     #[serde(skip_serializing_if = "Vec::is_empty", deserialize_with = "one_or_several")]
+    #[schemars(with = "crate::drivers::LaterRequests")]
     then: Vec<Operation>,
 }
 

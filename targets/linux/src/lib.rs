@@ -39,6 +39,7 @@ pub mod process_stat;
 pub mod refusal;
 pub(crate) mod relatives;
 pub mod relays;
+pub mod socket_tables;
 pub mod switch;
 pub mod sys;
 mod tcp_sockets;

@@ -2,14 +2,12 @@
 
 use crate::process_stat::ProcessStat;
 use crate::relatives::is_ours;
+use crate::socket_tables::{TcpState, tcp_sockets};
 use std::collections::BTreeSet;
 use std::fs;
 use std::path::PathBuf;
 
-/// The state of a listening socket in `/proc/net/tcp`.
-const LISTENING: &str = "0A";
-
-/// Its flags in `/proc/net/unix`.
+/// The flags of a listening socket in `/proc/net/unix`.
 const UNIX_LISTENING: &str = "00010000";
 
 /// The state of a connected socket there.
@@ -45,10 +43,9 @@ impl Sockets {
 
     /// The lowest TCP port on which one of them listens.
     pub(crate) fn listening_port(&self) -> Option<u16> {
-        let read = |table| fs::read_to_string(format!("/proc/{}/net/{table}", self.process));
-        let tables = Vec::from_iter(["tcp", "tcp6"].into_iter().flat_map(read));
-        let listeners = tables.iter().flat_map(|table| table.lines().filter_map(parse_listener));
-        listeners.filter(|(_, inode)| self.inodes.contains(inode)).map(|(port, _)| port).min()
+        let own =
+            tcp_sockets(self.process).into_iter().filter(|it| self.inodes.contains(&it.inode));
+        own.filter(|it| it.state == TcpState::Listen).map(|it| it.local_address.port()).min()
     }
 
     /// Whether one of them is a listening Unix socket, as a server behind a proxy may have.
@@ -91,15 +88,6 @@ pub fn socket_inodes(process: i32) -> BTreeSet<u64> {
     descriptors.filter_map(inode).collect()
 }
 
-/// The port and the inode in a line of the kernel's table.
-fn parse_listener(line: &str) -> Option<(u16, u64)> {
-    let mut fields = line.split_ascii_whitespace();
-    let address = fields.nth(1)?;
-    fields.nth(1).filter(|state| *state == LISTENING)?;
-    let port = u16::from_str_radix(address.rsplit(':').next()?, 16).ok()?;
-    Some((port, fields.nth(5)?.parse().ok()?))
-}
-
 fn parse_unix_listener(line: &str) -> Option<u64> {
     let mut fields = line.split_ascii_whitespace();
     fields.nth(3).filter(|flags| *flags == UNIX_LISTENING)?;
@@ -108,13 +96,6 @@ fn parse_unix_listener(line: &str) -> Option<u64> {
 
 #[cfg(test)]
 mod tests {
-    #[test]
-    fn only_a_listening_socket_has_a_port() {
-        let line =
-            "0: 0100007F:1F90 00000000:0000 0A 00000000:00000000 00:00000000 00000000 0 0 77 1";
-        assert_eq!(super::parse_listener(line), Some((8080, 77)));
-        assert_eq!(super::parse_listener(&line.replace(" 0A ", " 01 ")), None);
-    }
 
     #[test]
     fn a_unix_socket_that_is_only_connected_is_no_listener() {

@@ -2,22 +2,29 @@
 
 use super::steps::{Step, Timeout};
 use checkers_core::service::listing::Guarantee;
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use targets_clients::description::Command;
 use targets_clients::roles::one_or_several;
 
 /// The table `[effects]`.
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 #[non_exhaustive]
 pub struct Effects {
     /// Exactly-once by default.
     #[serde(deserialize_with = "one_or_several")]
+    #[schemars(with = "targets_clients::roles::OneOrSeveral<Guarantee>")]
     pub expect: Vec<Guarantee>,
+    /// A command that prints one value per line.
     run: Option<Command>,
+    /// A request that returns the values.
     request: Option<String>,
+    /// A node, or a role to list on each of its nodes.
     on: Option<String>,
+    /// The timeout of one listing.
     timeout: Option<Timeout>,
+    /// Whether it may reach a cluster that outlives the run.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     safe: bool,
     /// A JSON Pointer to the values of a page, in which `*` stands for every element.
@@ -29,12 +36,15 @@ pub struct Effects {
     /// Whether a response without a reference to a next page has all values.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub(super) complete: bool,
+    /// Whether each node lists only its own effects.
     #[serde(skip_serializing_if = "Option::is_none")]
     separate: Option<bool>,
     /// Whether values that no client has submitted may appear during a run.
     #[serde(rename = "other-values", skip_serializing_if = "std::ops::Not::not")]
     pub allows_other_values: bool,
+    /// Prints the messages that a broker still holds.
     #[serde(deserialize_with = "super::steps::steps", skip_serializing_if = "Vec::is_empty")]
+    #[schemars(with = "super::steps::WrittenSteps")]
     pub(super) pending: Vec<Step>,
 }
 

@@ -406,7 +406,7 @@ impl System for ExternalSystem {
         }
         let SystemFile { cluster, effects, .. } = &mut configuration.description;
         let of_effects = effects.iter_mut().flat_map(|it| &mut it.pending);
-        cluster.all_mut().chain(of_effects).for_each(|step| step.redact());
+        cluster.all_mut().chain(of_effects).for_each(Step::redact);
         let SystemFile { system, roles, .. } = &self.0.description;
         let mut ready = roles.values().map(|role| &role.ready).chain([&system.ready]);
         let mut steps = self.0.description.steps();

@@ -1,6 +1,7 @@
 //! `[membership]`: the commands that remove a node from the cluster and add it again.
 
 use super::steps::Timeout;
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::num::NonZeroU8;
@@ -10,7 +11,7 @@ use targets_core::links::NodeId;
 use targets_core::member_commands::{self, COMMAND_PREFIX, CONFIRMATION_PREFIX};
 
 /// How a node leaves and joins. Both commands run on another member, and must be idempotent.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case")]
 #[non_exhaustive]
 pub struct Membership {

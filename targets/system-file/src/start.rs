@@ -31,6 +31,7 @@ use targets_core::links::NodeId;
 use targets_core::node::{NodeConfig, NodeError, Status};
 use targets_core::node_settings::NodeSettings;
 use targets_linux::cluster::NODE_PORT;
+use targets_linux::socket_tables::{TcpState, tcp_sockets};
 use targets_linux::sys::{exit_now, leave_behind};
 
 /// How often it is asked whether a node is ready.
@@ -254,8 +255,8 @@ fn hint(question: &Question) -> String {
     if driver.is_some_and(|it| it.name() == STDIO) {
         return "tribunal: the node has not begun to read its standard input".to_owned();
     }
-    let table = std::fs::read_to_string("/proc/self/net/tcp").unwrap_or_default();
-    let open = listeners(&table);
+    let listeners = tcp_sockets("self").into_iter().filter(|it| it.state == TcpState::Listen);
+    let open = Vec::from_iter(listeners.map(|it| it.local_address));
     let listens = open.iter().any(|one| {
         one.port() == address.port() && (one.ip().is_unspecified() || one.ip() == address.ip())
     });
@@ -275,18 +276,6 @@ fn hint(question: &Question) -> String {
     }
 }
 
-/// Where somebody listens, as the kernel's table says it: `0100007F:1F90 ... 0A`.
-fn listeners(table: &str) -> Vec<SocketAddr> {
-    let one = |line: &str| {
-        let mut fields = line.split_ascii_whitespace().skip(1);
-        let (local, state) = (fields.next()?, fields.nth(1)?);
-        let (ip, port) = local.split_once(':').filter(|_| state == "0A")?;
-        let ip = Ipv4Addr::from(u32::from_str_radix(ip, 16).ok()?.swap_bytes());
-        Some(SocketAddr::from((ip, u16::from_str_radix(port, 16).ok()?)))
-    };
-    table.lines().filter_map(one).collect()
-}
-
 fn is_ready(question: &Question, http: &HttpProbe) -> bool {
     let Question { address, path, driver } = question;
     if let Some(path) = path {
@@ -302,19 +291,12 @@ fn is_ready(question: &Question, http: &HttpProbe) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use super::{Question, Role, Seat, listeners, question};
+    use super::{Question, Role, Seat, question};
     use serde_json::json;
     use std::net::SocketAddr;
 
     fn nodes() -> Vec<SocketAddr> {
         ["10.0.0.1:7000", "10.0.0.2:7000", "10.0.0.3:7000"].map(|a| a.parse().unwrap()).into()
-    }
-
-    #[test]
-    fn the_kernel_says_who_listens() {
-        let table = "  sl  local_address rem_address   st\n   0: 0100007F:1F90 00000000:0000 0A 0\n \
-                     1: 0100007F:1F91 0100007F:1F90 01 0\n";
-        assert_eq!(listeners(table), ["127.0.0.1:8080".parse().unwrap()]);
     }
 
     #[test]

@@ -1,6 +1,7 @@
 //! Commands and requests of a system's file that are not client operations: `[cluster]`, `[leader]`
 //! and `[faults.NAME]`.
 
+use schemars::JsonSchema;
 use serde::de::value::{MapAccessDeserializer, SeqAccessDeserializer};
 use serde::de::{self, MapAccess, SeqAccess, Visitor};
 use serde::{Deserialize, Deserializer, Serialize};
@@ -18,12 +19,13 @@ use targets_core::user_input::parse_duration;
 const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// What happens around the test.
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 #[non_exhaustive]
 pub struct ClusterSteps {
     /// Run on each local node before its first start, to fill its data directory.
     #[serde(deserialize_with = "steps", skip_serializing_if = "Vec::is_empty")]
+    #[schemars(with = "WrittenSteps")]
     pub prepare: Vec<Step>,
     /// Run on each node after each of its starts.
     #[serde(
@@ -31,27 +33,34 @@ pub struct ClusterSteps {
         deserialize_with = "steps",
         skip_serializing_if = "Vec::is_empty"
     )]
+    #[schemars(with = "WrittenSteps")]
     pub(super) after_start: Vec<Step>,
     /// Run once, in order, when every node is ready.
     #[serde(deserialize_with = "steps")]
+    #[schemars(with = "WrittenSteps")]
     pub setup: Vec<Step>,
     /// Whether a copy of the nodes' data can replace those steps in later runs of a search.
     #[serde(rename = "reuse-setup", skip_serializing_if = "std::ops::Not::not")]
     pub reuse_setup: bool,
     /// Repeated after that until they succeed.
     #[serde(deserialize_with = "steps")]
+    #[schemars(with = "WrittenSteps")]
     pub ready: Vec<Step>,
     /// Invariants that must hold after the faults are healed.
     #[serde(deserialize_with = "steps", skip_serializing_if = "Vec::is_empty")]
+    #[schemars(with = "WrittenSteps")]
     pub verify: Vec<Step>,
     /// Invariants for the step `assert NAME`.
     #[serde(deserialize_with = "named_steps", skip_serializing_if = "BTreeMap::is_empty")]
+    #[schemars(with = "BTreeMap<String, WrittenSteps>")]
     pub assert: BTreeMap<String, Vec<Step>>,
     /// Run once after the final reads.
     #[serde(deserialize_with = "steps")]
+    #[schemars(with = "WrittenSteps")]
     pub teardown: Vec<Step>,
     /// Print a node's version, for reports.
     #[serde(deserialize_with = "steps", skip_serializing_if = "Vec::is_empty")]
+    #[schemars(with = "WrittenSteps")]
     pub version: Vec<Step>,
 }
 
@@ -76,13 +85,13 @@ impl ClusterSteps {
 }
 
 /// A command that runs on a node, or a request to one.
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 #[non_exhaustive]
 pub struct Step {
     /// A command, which succeeds with exit code 0.
     pub run: Option<Command>,
-    /// `GET /path` or `GET :8008/path`, the first request of [`Step::operation`].
+    /// A request, such as GET :8008/health.
     pub request: Option<String>,
     /// A text that the output or the body must contain as well.
     pub contains: Option<String>,
@@ -93,6 +102,7 @@ pub struct Step {
     pub on: Option<String>,
     /// How long it may take.
     pub timeout: Option<Timeout>,
+    /// The body of the request.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) body: Option<String>,
     /// Beside those of `[client.headers]`.
@@ -109,6 +119,7 @@ pub struct Step {
     pub(super) done: Option<Meanings>,
     /// The requests that follow.
     #[serde(deserialize_with = "one_or_several", skip_serializing_if = "Vec::is_empty")]
+    #[schemars(with = "targets_clients::drivers::LaterRequests")]
     pub(super) then: Vec<Operation>,
     /// The parts of its output that become `{saved:NAME}`.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
@@ -130,7 +141,7 @@ pub struct Step {
     pub(super) is_on_controller: bool,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(untagged, expecting = "expected true, false or a number of further attempts")]
 pub(super) enum Retry {
     UntilTimeout(bool),
@@ -195,7 +206,7 @@ impl Step {
 }
 
 /// How the leader is found. One of `run`, `program`, `request`, `log` and `client` is set.
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 #[non_exhaustive]
 pub struct LeaderProbe {
@@ -211,6 +222,7 @@ pub struct LeaderProbe {
     /// A regular expression for the line that a node logs when it becomes the leader.
     pub log: Option<String>,
     /// A built-in client that asks, where the test's own client is another one.
+    #[schemars(with = "serde_json::Value")]
     pub client: Option<ClientConfig>,
     /// The role whose nodes can lead; by default those that serve clients.
     pub on: Option<String>,
@@ -232,7 +244,7 @@ impl LeaderProbe {
 }
 
 /// A fault that is a command.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[non_exhaustive]
 pub struct FaultCommand {
@@ -242,6 +254,7 @@ pub struct FaultCommand {
     /// The steps of a procedure.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub steps: Option<String>,
+    /// The state of its node.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) when: Option<NodeCondition>,
     /// Whether `run` is repeated until it succeeds.
@@ -261,7 +274,7 @@ pub struct FaultCommand {
     pub timeout: Option<Timeout>,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub(super) enum NodeCondition {
     Running,
@@ -281,7 +294,7 @@ impl FaultCommand {
 }
 
 /// A duration as users write it: `30s`.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(try_from = "String", into = "String")]
 pub struct Timeout(Duration);
 
@@ -325,6 +338,24 @@ impl<'a> RequestLine<'a> {
         let is_method = !method.is_empty() && method.chars().all(|c| c.is_ascii_uppercase());
         is_method.then_some(Self { method, port, path })
     }
+}
+
+/// The schema of a key that [`steps`] reads.
+#[derive(JsonSchema)]
+#[serde(untagged)]
+#[expect(dead_code, reason = "only its schema is used")]
+pub(super) enum WrittenSteps {
+    Command(Command),
+    Table(Box<Step>),
+    List(Vec<WrittenStep>),
+}
+
+#[derive(JsonSchema)]
+#[serde(untagged)]
+#[expect(dead_code, reason = "only its schema is used")]
+pub(super) enum WrittenStep {
+    Command(Command),
+    Table(Box<Step>),
 }
 
 /// Reads one step or a list of them. Unlike an untagged enum, it keeps the error of a table.

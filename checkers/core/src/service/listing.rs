@@ -1,6 +1,7 @@
 //! The values that took effect, as a command prints them: one on each line, or a JSON array.
 
 use super::Record;
+use schemars::JsonSchema;
 use std::collections::BTreeSet;
 
 use crate::words::quoted;
@@ -9,7 +10,7 @@ use serde::{Deserialize, Serialize};
 const QUOTED_CHARS_MAX: usize = 120;
 
 /// What a service guarantees of the effect of each request.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 #[non_exhaustive]
 pub enum Guarantee {

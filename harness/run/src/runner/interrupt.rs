@@ -11,6 +11,7 @@ use harness_config::exit::Failure;
 use harness_config::terminal::output::tell;
 use harness_config::terminal::shell;
 use nix::sys::signal::{self, SigmaskHow, sigprocmask};
+use procfs::FromRead;
 use std::path::Path;
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::sync::{Arc, OnceLock};
@@ -117,11 +118,9 @@ impl Interrupts {
 
 /// Whether whoever started this process wants it to outlive the terminal, as nohup(1) does.
 fn ignores_hangup() -> bool {
-    let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
-    let ignored = status.lines().find_map(|line| line.strip_prefix("SigIgn:"));
-    let mask = ignored.and_then(|mask| u64::from_str_radix(mask.trim(), 16).ok());
+    let status = procfs::process::Status::from_file("/proc/self/status");
     // Bit 0 is signal 1.
-    mask.is_some_and(|mask| mask & 1 << (signal::SIGHUP as u32 - 1) != 0)
+    status.is_ok_and(|it| it.sigign & 1 << (signal::SIGHUP as u32 - 1) != 0)
 }
 
 /// What is listened to.

@@ -13,6 +13,7 @@ use harness_config::terminal;
 use harness_config::terminal::progress::Progress;
 use harness_config::terminal::screen::{harmless_sentence, say};
 use harness_store::RunDir;
+use procfs::Current;
 use reports::Warnings;
 use sha2::{Digest, Sha256};
 use std::collections::{BTreeMap, BTreeSet};
@@ -91,12 +92,12 @@ pub(super) fn await_debugger(
 
 fn dependencies(output: &ProgramOutput) -> BTreeMap<String, String> {
     let read = |path| fs::read_to_string(path).unwrap_or_default();
-    let processors = read("/proc/cpuinfo");
-    let model = processors.lines().find_map(|it| it.strip_prefix("model name")?.split_once(": "));
+    let processors = procfs::CpuInfo::current().ok();
+    let model = processors.as_ref().and_then(|it| it.model_name(0));
     let machine = [
         ("the kernel".to_owned(), read("/proc/sys/kernel/osrelease").trim().to_owned()),
         ("tribunal".to_owned(), harness_store::build_id::build().unwrap_or_default()),
-        ("the CPU".to_owned(), model.unwrap_or_default().1.to_owned()),
+        ("the CPU".to_owned(), model.unwrap_or_default().to_owned()),
     ];
     let variables = SystemConfig::inherited_variables().into_iter();
     let variables = variables.map(|(name, value)| (format!("${name}"), sha256(value.as_bytes())));

@@ -7,6 +7,7 @@ use harness_run::executor::Cost;
 use nix::sched::sched_getaffinity;
 use nix::unistd::Pid;
 use parking_lot::{Condvar, Mutex, MutexGuard};
+use procfs::Current;
 use std::time::{Duration, Instant};
 
 /// Clusters mostly wait, so a core carries several.
@@ -230,8 +231,7 @@ fn ticks_of_cpus(stat: &str, is_allowed: impl Fn(usize) -> bool) -> Option<(u64,
 }
 
 fn free_memory_kib() -> Option<u64> {
-    let info = std::fs::read_to_string("/proc/meminfo").ok()?;
-    info.split_once("MemAvailable:")?.1.split_whitespace().next()?.parse().ok()
+    Some(procfs::Meminfo::current().ok()?.mem_available? >> 10)
 }
 
 #[cfg(test)]

@@ -41,7 +41,6 @@ use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 use std::sync::mpsc::{self, RecvTimeoutError, Sender};
 use std::time::{Duration, Instant};
 use targets_core::seed::Seed;
-use targets_core::sim::ProgramOutput;
 
 /// What one case has not tested for another reason, such as its timing, other cases may have.
 const LIMITS_OF_ALL_CASES: [Reason; 4] = [

@@ -1,6 +1,7 @@
 //! How much memory this process has, and how much its resource limits and cgroup allow.
 
 use nix::sys::resource::{RLIM_INFINITY, Resource, getrlimit};
+use procfs::FromRead;
 use std::path::Path;
 use std::sync::LazyLock;
 
@@ -24,12 +25,12 @@ pub(super) fn resident_bytes() -> Option<u64> {
 
 /// The lowest limit of this process's cgroup and its ancestors, in version 2 or 1.
 fn cgroup_limit_bytes() -> Option<u64> {
-    let groups = std::fs::read_to_string("/proc/self/cgroup").ok()?;
-    let limit = |line: &str| {
-        let (controllers, group) = line.split_once(':')?.1.split_once(":/")?;
-        let (root, file) = match controllers {
-            "" => ("/sys/fs/cgroup", "memory.max"),
-            "memory" => ("/sys/fs/cgroup/memory", "memory.limit_in_bytes"),
+    let groups = procfs::ProcessCGroups::from_file("/proc/self/cgroup").ok()?;
+    let limit = |entry: &procfs::ProcessCGroup| {
+        let group = entry.pathname.strip_prefix('/')?;
+        let (root, file) = match &entry.controllers[..] {
+            [] => ("/sys/fs/cgroup", "memory.max"),
+            [only] if only == "memory" => ("/sys/fs/cgroup/memory", "memory.limit_in_bytes"),
             _ => return None,
         };
         let read = |group: &Path| {
@@ -41,7 +42,7 @@ fn cgroup_limit_bytes() -> Option<u64> {
         };
         Path::new(group).ancestors().filter_map(read).min()
     };
-    groups.lines().filter_map(limit).min()
+    groups.0.iter().filter_map(limit).min()
 }
 
 /// How much more address space the resource limits allow.

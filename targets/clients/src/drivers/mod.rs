@@ -47,7 +47,7 @@ pub use http::{BODY_BYTES_MAX, Continuation, HttpProbe, Page, StorableHeaders, s
 pub use literal_secrets::remove_secret_headers;
 pub use none::NAME as NO_CLIENT;
 pub use program::ProgramClient;
-pub use request::{Operation, Source, one_or_several};
+pub use request::{LaterRequests, Operation, Source, one_or_several};
 pub use serves::database_interface;
 pub use sql::forms::SqlForms;
 pub use stdio::{NAME as STDIO, start_relay};

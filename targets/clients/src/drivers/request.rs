@@ -4,6 +4,7 @@ use super::error::ConfigError;
 use crate::answer::{Heard, best_rule};
 use crate::description::{Meanings, Request};
 use crate::template;
+use schemars::JsonSchema;
 use serde::de::value::{MapAccessDeserializer, SeqAccessDeserializer};
 use serde::de::{MapAccess, SeqAccess, Visitor};
 use serde::{Deserialize, Deserializer, Serialize};
@@ -20,7 +21,7 @@ const RESULT_PLACEHOLDERS: &[&str] =
     &["body", "decode:/PLACE", "header:NAME", "value", "saved:NAME"];
 
 /// A request, and those that follow it in the same operation.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(from = "Table", rename_all = "kebab-case")]
 pub struct Operation {
     #[serde(flatten)]
@@ -53,7 +54,7 @@ pub struct Operation {
 }
 
 /// Where a response has a value, such as `{header:ETag}`.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(
     untagged,
     expecting = "expected a text such as \"{body:/id}\", one for each status, or { pattern = 'REGEX' }"
@@ -117,31 +118,48 @@ impl Source {
     }
 }
 
-/// `flatten` would accept unknown keys.
-#[derive(Deserialize)]
+// `flatten` would accept unknown keys.
+#[derive(Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case")]
 struct Table {
+    /// The HTTP method and path.
     send: String,
+    /// The request body.
     body: Option<String>,
+    /// Responses that mean the operation took effect.
     #[serde(default)]
     ok: Meanings,
+    /// Responses that mean the operation definitely did not take effect.
     #[serde(default)]
     fail: Meanings,
+    /// Headers of this request.
     #[serde(default)]
     headers: BTreeMap<String, String>,
+    /// For read: where to find the version in the response.
     version: Option<Source>,
+    /// How often an indeterminate request is sent again.
     retry: Option<u8>,
+    /// The parts of the response that become {saved:NAME}.
     #[serde(default)]
     saves: BTreeMap<String, Source>,
+    /// Responses after which the request is repeated.
     again: Option<Meanings>,
+    /// Responses with which the operation succeeds at once.
     done: Option<Meanings>,
+    /// Whether this request has no effect.
     #[serde(default)]
     read_only: bool,
+    /// Whether it may reach a cluster that outlives the run.
     #[serde(default)]
     safe: bool,
+    /// The requests that follow this one.
     #[serde(default, deserialize_with = "one_or_several")]
+    #[schemars(with = "LaterRequests")]
     then: Vec<Operation>,
 }
+
+/// The schema of `then`. Its tables are left open, because a schema of them would be recursive.
+pub type LaterRequests = crate::roles::OneOrSeveral<BTreeMap<String, serde_json::Value>>;
 
 /// Unlike an untagged enum, it keeps the error of a table.
 pub fn one_or_several<'de, D: Deserializer<'de>>(

@@ -12,6 +12,7 @@ use super::membership::Membership;
 use super::steps::{ClusterSteps, FaultCommand, LeaderProbe, Step};
 use checkers_core::service::effects::SUBMIT;
 use checkers_core::{ranges, watch};
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use std::collections::BTreeMap;
@@ -31,7 +32,7 @@ use validation::Validation;
 const UNSURE: [u16; 4] = [500, 502, 503, 504];
 
 /// The contents of a `tribunal.toml`.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case")]
 #[non_exhaustive]
 pub struct SystemFile {
@@ -54,6 +55,7 @@ pub struct SystemFile {
     pub membership: Option<Membership>,
     /// How clients reach it; empty if its nodes speak a protocol that says how.
     #[serde(default)]
+    #[schemars(with = "Value")]
     pub client: ClientConfig,
     /// Operations and a checker of the user's own, in place of a bundled workload.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -67,21 +69,24 @@ pub struct SystemFile {
     /// Values of `tribunal run --check`, unless the command line says something else.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub checks: BTreeMap<String, Value>,
-    /// The values that a hunt may give to each `{vary:NAME}`. A setting that is written as a table
-    /// has that table as its only item; [`Self::settings`] gives the values of both forms.
+    /// The values of each {vary:NAME}.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     #[serde(deserialize_with = "super::settings::lists_or_tables")]
+    #[schemars(with = "BTreeMap<String, Value>")]
     pub vary: BTreeMap<String, Vec<Value>>,
+    /// The storage of a Compose project that a run starts.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) mounts: Option<Mounts>,
 }
 
 /// The storage of a Compose project that a run starts.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct Mounts {
+    /// The mounts, volumes, networks and ports that are not private to a run.
     #[serde(default)]
     shared: Vec<String>,
+    /// The mounts hold no data, so the system starts empty.
     #[serde(default, rename = "no-data")]
     no_data: bool,
 }

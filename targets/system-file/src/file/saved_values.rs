@@ -45,7 +45,7 @@ impl SystemFile {
             Some(name) => return Err(unknown_name("saved value", name, &known).into()),
             None => {}
         }
-        if *reuse_setup && setup.iter().any(super::super::steps::Step::saves_values) {
+        if *reuse_setup && setup.iter().any(Step::saves_values) {
             return Err("[cluster] reuse-setup would skip the steps that save values".into());
         }
         let of_setup =

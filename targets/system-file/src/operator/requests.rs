@@ -29,8 +29,8 @@ pub(super) struct Requests<'a> {
 }
 
 impl Requests<'_> {
-    /// Returns the last request that was sent, whose response is in `output`. Its values are not saved
-    /// yet, because the step may still reject that response.
+    /// Returns the last request that was sent, whose response is in `output`. Its values are not
+    /// saved yet, because the step may still reject that response.
     pub(super) fn send_all<'o>(
         &self,
         operation: &'o Operation,

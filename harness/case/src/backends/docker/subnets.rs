@@ -11,8 +11,6 @@ use harness_config::exit::Failure;
 use harness_config::terminal::screen::harmless_sentence;
 use ipnet::{IpNet, Ipv4Net};
 use serde_json::{Value, json};
-use std::fs;
-use std::net::Ipv4Addr;
 use targets_docker::addresses::{Translation, candidates};
 use targets_docker::engine::{Engine, EngineError};
 use targets_docker::project;
@@ -113,14 +111,8 @@ fn fixed_mention(config: &Value, subnets: &Translation, shared: &SharedMounts) -
 
 /// A network over one of these would cut this machine off from it.
 fn routes_of_host() -> Vec<IpNet> {
-    let table = fs::read_to_string("/proc/net/route").unwrap_or_default();
-    let route = |line: &str| {
-        let columns = Vec::from_iter(line.split_whitespace());
-        let address = |column: usize| {
-            Some(Ipv4Addr::from(u32::from_str_radix(columns.get(column)?, 16).ok()?.to_ne_bytes()))
-        };
-        Ipv4Net::with_netmask(address(1)?, address(7)?).ok()
-    };
+    let routes = procfs::net::route().unwrap_or_default().into_iter();
+    let networks = routes.filter_map(|it| Ipv4Net::with_netmask(it.destination, it.mask).ok());
     // A default route, or the two halves with which a VPN replaces it, covers everything.
-    table.lines().filter_map(route).filter(|it| it.prefix_len() > 1).map(IpNet::from).collect()
+    networks.filter(|it| it.prefix_len() > 1).map(IpNet::from).collect()
 }

@@ -516,7 +516,8 @@ impl Plan {
             &decode,
         );
         // Without a declared length, only the server's survival shows that the body is complete.
-        if matches!(&outcome, Outcome::Fail(error) | Outcome::Info(error) if ErrorCode::of(error) == ErrorCode::Unreadable)
+        if matches!(&outcome, Outcome::Fail(error) | Outcome::Info(error)
+            if ErrorCode::of(error) == ErrorCode::Unreadable)
             && response.may_be_truncated()
             && !exchange::is_alive(address, options.connect_timeout).await
         {

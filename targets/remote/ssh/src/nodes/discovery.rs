@@ -2,12 +2,14 @@
 //! Faults must touch nothing else, so a name that stands for several services is refused.
 
 use super::command::ScriptError;
+use procfs::Current;
 use std::collections::BTreeSet;
 use std::fs;
-use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
+use std::net::SocketAddr;
 use std::os::unix::fs::MetadataExt;
 use targets_linux::ip_packet::{ICMP, ICMPV6, TCP, UDP};
 use targets_linux::process_stat::ProcessStat;
+use targets_linux::socket_tables::{TcpState, UdpState, tcp_sockets, udp_sockets};
 
 /// The kernel keeps so many bytes of a process's name.
 const NAME_BYTES_MAX: usize = 15;
@@ -93,8 +95,7 @@ pub(super) fn of_pid_file(path: &str) -> Option<i32> {
         super::command::run_script(&script).ok()
     })?;
     let pid = text.lines().next()?.trim().parse().ok().filter(|pid| is_alive(*pid))?;
-    let uptime = fs::read_to_string("/proc/uptime").ok()?;
-    let uptime_s: u64 = uptime.split('.').next()?.parse().ok()?;
+    let uptime_s = procfs::Uptime::current().ok()?.uptime_duration().as_secs();
     let age_s = uptime_s.saturating_sub(ProcessStat::of(pid)?.start_ticks / TICKS_PER_SECOND);
     let written = fs::metadata(path).and_then(|file| file.modified());
     let file_age_s =
@@ -167,43 +168,25 @@ pub(super) struct Socket {
 
 /// The listening and the connected sockets in the network namespace of a process.
 pub(super) fn sockets(process: &str) -> Vec<Socket> {
-    let table = |name: &str| {
-        let text = fs::read_to_string(format!("/proc/{process}/net/{name}")).unwrap_or_default();
-        text.lines().filter_map(|line| socket(line, name.starts_with("tcp"))).collect::<Vec<_>>()
-    };
-    ["tcp", "tcp6", "udp", "udp6"].into_iter().flat_map(table).collect()
-}
-
-fn socket(line: &str, is_tcp: bool) -> Option<Socket> {
-    let fields: Vec<&str> = line.split_whitespace().collect();
-    let end = |field: usize| {
-        let (ip, port) = fields.get(field)?.split_once(':')?;
-        // The kernel prints each 32 bits of an address as a number of this machine.
-        let word =
-            |at: usize| Some(u32::from_str_radix(ip.get(at..at + 8)?, 16).ok()?.to_ne_bytes());
-        let ip = match ip.len() {
-            8 => IpAddr::from(Ipv4Addr::from(word(0)?)),
-            _ => {
-                let bytes = [word(0)?, word(8)?, word(16)?, word(24)?].concat();
-                Ipv6Addr::from(<[u8; 16]>::try_from(bytes).ok()?).to_canonical()
-            }
-        };
-        Some(SocketAddr::new(ip, u16::from_str_radix(port, 16).ok()?))
-    };
-    // The states are TCP_ESTABLISHED, TCP_SYN_RECV, TCP_LISTEN, and TCP_CLOSE for UDP sockets
-    // without a peer.
-    let listens = match (*fields.get(3)?, is_tcp) {
-        ("01" | "03", _) => false,
-        ("0A", true) | ("07", false) => true,
-        _ => return None,
-    };
-    Some(Socket {
-        local: end(1)?,
-        remote: end(2)?,
+    let canonical = |it: SocketAddr| SocketAddr::new(it.ip().to_canonical(), it.port());
+    let socket = |[local, remote]: [SocketAddr; 2], inode, listens, is_tcp| Socket {
+        local: canonical(local),
+        remote: canonical(remote),
         listens,
         is_tcp,
-        inode: fields.get(9)?.parse().ok()?,
-    })
+        inode,
+    };
+    let tcp = tcp_sockets(process).into_iter().filter_map(|it| {
+        let listens = it.state == TcpState::Listen;
+        let is_connected = matches!(it.state, TcpState::Established | TcpState::SynRecv);
+        (listens || is_connected)
+            .then(|| socket([it.local_address, it.remote_address], it.inode, listens, true))
+    });
+    // A UDP socket without a peer counts as closed.
+    let udp = udp_sockets(process).into_iter().map(|it| {
+        socket([it.local_address, it.remote_address], it.inode, it.state == UdpState::Close, false)
+    });
+    tcp.chain(udp).collect()
 }
 
 /// The IP protocols without ports for which this host has sockets, each with the socket's inode.
@@ -264,7 +247,7 @@ pub(super) fn accepts(address: SocketAddr) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use super::{DiscoveryError, portless_socket, processes, socket};
+    use super::{DiscoveryError, portless_socket, processes, sockets};
     use std::io::{BufRead, BufReader};
     use std::process::{Child, Command, Stdio};
 
@@ -305,16 +288,14 @@ mod tests {
 
     #[test]
     fn only_listening_sockets_of_the_kernels_table_count() {
-        let line = |state| {
-            format!("0: 0100007F:18EB 00000000:0000 {state} 0:0 00:0 00000000 104 0 4711 1 0")
+        let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+        let address = listener.local_addr().unwrap();
+        let client = std::net::TcpStream::connect(address).unwrap();
+        let listens = |local| {
+            let own = sockets("self").into_iter().filter(|it| it.is_tcp && it.local == local);
+            own.map(|it| it.listens).max()
         };
-        let listener = socket(&line("0A"), true).unwrap();
-        assert_eq!(
-            (listener.local.to_string(), listener.inode),
-            ("127.0.0.1:6379".to_owned(), 4711)
-        );
-        assert!(listener.listens && !socket(&line("01"), true).unwrap().listens);
-        assert_eq!(socket(&line("06"), true), None);
-        assert_eq!(socket("sl local_address rem_address st", true), None);
+        assert_eq!(listens(address), Some(true));
+        assert_eq!(listens(client.local_addr().unwrap()), Some(false));
     }
 }
