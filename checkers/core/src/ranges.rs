@@ -24,8 +24,8 @@ pub const FUNCTIONS: [&str; 3] = [DELETE, SCAN, BATCH];
 /// A key, with its value unless it is deleted.
 pub type Entry = (i64, Option<i64>);
 
-/// The released request types cannot grow, so these have their own.
-#[derive(Clone, Debug, PartialEq, Eq)]
+/// A request of the workload `ranges`, other than those of a register.
+#[derive(Clone, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub enum RangeRequest {
     /// It succeeds whether or not the key exists.
     Delete(i64),

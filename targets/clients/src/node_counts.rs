@@ -9,7 +9,7 @@ enum Nodes {
     Choice(Vec<u8>),
 }
 
-/// Reads `nodes` for the released field, which holds only the default.
+/// Reads `nodes` as the default, which is the first of a list.
 pub(super) fn default_count<'de, D: Deserializer<'de>>(deserializer: D) -> Result<u8, D::Error> {
     match Nodes::deserialize(deserializer)? {
         Nodes::Fixed(count) => Ok(count),

@@ -18,7 +18,7 @@ struct Table {
     per_node: Option<bool>,
 }
 
-/// The type of [`SystemFile::vary`] is released, so a table becomes the only item of a list.
+/// In [`SystemFile::vary`], a table becomes the only item of a list.
 pub(super) fn lists_or_tables<'de, D: Deserializer<'de>>(
     deserializer: D,
 ) -> Result<BTreeMap<String, Vec<Value>>, D::Error> {

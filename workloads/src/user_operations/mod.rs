@@ -8,6 +8,7 @@ use crate::generator::Update;
 use crate::workload::{Settings, SettingsError, Workload, WorkloadOption};
 use checkers_core::history::{Datum, EventType, History, Op, Outcome};
 use checkers_core::sorting::SharedSort;
+use parking_lot::Mutex;
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
 use targets_clients::argument_template::{Pools, pools_in};
@@ -185,16 +186,28 @@ impl UserOperations {
         }
     }
 
-    /// The workload with these as its functions.
-    pub fn describe(&self, workload: &Workload) -> &'static Workload {
+    /// The workload with these as its functions. Each is stored once, for all cases of a hunt.
+    pub fn describe(&self, workload: &'static Workload) -> &'static Workload {
+        static DESCRIBED: Mutex<Vec<(&Workload, &Workload)>> = Mutex::new(Vec::new());
         let names = |is_wanted: fn(&UserOperation) -> bool| {
-            &*Vec::leak(
-                self.all.iter().filter(|(_, it)| is_wanted(it)).map(|(name, _)| *name).collect(),
-            )
+            Vec::from_iter(self.all.iter().filter(|(_, it)| is_wanted(it)).map(|(name, _)| *name))
         };
-        let (functions, looks) =
-            (names(|it| weight(it) > 0 && !it.neutral), names(|it| it.read_only));
-        Box::leak(Box::new(Workload { functions, looks, ..*workload }))
+        let functions = names(|it| weight(it) > 0 && !it.neutral);
+        let looks = names(|it| it.read_only);
+        let mut described = DESCRIBED.lock();
+        let known = described.iter().find(|(original, it)| {
+            std::ptr::eq(*original, workload) && it.functions == functions && it.looks == looks
+        });
+        if let Some((_, known)) = known {
+            return known;
+        }
+        let new = Box::leak(Box::new(Workload {
+            functions: functions.leak(),
+            looks: looks.leak(),
+            ..*workload
+        }));
+        described.push((workload, new));
+        new
     }
 
     /// One of each, those that change something first, except those that need a saved value.

@@ -30,7 +30,7 @@ use std::collections::BTreeMap;
 /// So much of the end of a command's output is recorded as evidence.
 const OUTPUT_CHARS_MAX: usize = 600;
 
-/// Data that is stored as a nemesis event. The released `Note` cannot get more variants.
+/// Data that is stored as a nemesis event.
 pub trait Record: Serialize + DeserializeOwned {
     /// The `f` of its events.
     const NAME: &str;

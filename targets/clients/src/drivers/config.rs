@@ -16,13 +16,16 @@ const SAFE: &str = "safe";
 /// For drivers whose requests the user defines, and so can make idempotent.
 pub(super) const RETRY: Key = Key::new::<u8>("retry");
 
+/// Any client may have these: `functions` also selects the workload, and readiness checks and the
+/// requests of steps read the others.
+const COMMON_KEYS: [&str; 6] = ["functions", "headers", "ca", "server-name", "certificate", "key"];
+
 /// A key of `[client]`: its name, its type, and whether it may be stored.
 #[derive(Clone, Copy, Debug)]
 pub struct Key {
     name: &'static str,
     check_type: fn(&Value) -> Result<(), serde_json::Error>,
     secrecy: Secrecy,
-    is_tolerated: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -36,7 +39,7 @@ impl Key {
     /// A key whose value is a `T`.
     pub const fn new<T: DeserializeOwned>(name: &'static str) -> Self {
         let check_type = |value: &Value| T::deserialize(value).map(drop);
-        Self { name, check_type, secrecy: Secrecy::Public, is_tolerated: false }
+        Self { name, check_type, secrecy: Secrecy::Public }
     }
 
     /// A URL that may have a login. Its password has to be `{env:NAME}`.
@@ -49,11 +52,6 @@ impl Key {
     /// system prints.
     pub const fn secret<T: DeserializeOwned>(name: &'static str) -> Self {
         Self { secrecy: Secrecy::Secret, ..Self::new::<T>(name) }
-    }
-
-    /// Released versions ignored this key beside other drivers, so such files stay valid.
-    pub(super) const fn tolerated(self) -> Self {
-        Self { is_tolerated: true, ..self }
     }
 
     pub(super) fn name(&self) -> &'static str {
@@ -195,7 +193,7 @@ impl ClientConfig {
             let is_unused = |key: &&Key| {
                 let is_set = self.has(key.name) && self.get(key.name) != Some(false);
                 let is_read = selected.keys().iter().any(|read| read.name == key.name);
-                is_set && !is_read && !key.is_tolerated
+                is_set && !is_read && !COMMON_KEYS.contains(&key.name)
             };
             if let Some(key) = driver.keys().iter().find(is_unused) {
                 return Err(ConfigError::UnusedKey { key: key.name, driver: driver.name() });

@@ -32,7 +32,7 @@ mod tls;
 #[path = "tls_missing.rs"]
 mod tls;
 mod transport;
-mod typed_request;
+
 pub mod unconfined;
 mod wire;
 

@@ -4,7 +4,6 @@
 
 use super::tls::Tls;
 use super::transport::{Transport, certificate_rejection, connect, secure};
-use super::typed_request::TypedRequest;
 use super::{Connection, LEADER, REMOVE, VERSION};
 use crate::answer::{unreadable, user_result, user_text};
 use checkers_core::history::{Datum, Op, Outcome};
@@ -257,14 +256,14 @@ impl<D: Dialect> WireClient<D> {
         if let Some(text) = user_text(plan.interface, op) {
             return self.send_text(me, op, text, deadline).await;
         }
-        let request = TypedRequest::of(plan.interface, op).filter(|request| match request {
-            TypedRequest::Plain(request) => plan.dialect.has(request),
-            TypedRequest::Range(_) => !request.is_read_only(),
+        let request = plan.interface.request_or_range(op).filter(|request| match request {
+            Request::Range(_) => !request.only_looks(),
+            _ => plan.dialect.has(request),
         });
         let Some(request) = request else {
             return Outcome::Fail("unsupported operation".into());
         };
-        let at = 2 * me + usize::from(plan.dialect.looks_apart() && request.is_read_only());
+        let at = 2 * me + usize::from(plan.dialect.looks_apart() && request.only_looks());
         let (mut wire, mut session) = match self.wires[at].take_if(|(wire, _)| is_quiet(wire)) {
             Some(kept) => kept,
             None => match self.open(me, deadline).await {
@@ -277,10 +276,8 @@ impl<D: Dialect> WireClient<D> {
         let state = (&mut self.process, &mut session);
         let asked = async {
             match &request {
-                TypedRequest::Plain(it) => {
-                    plan.dialect.ask(&mut wire, state, it, op.key, plan.tap.as_ref()).await
-                }
-                TypedRequest::Range(it) => plan.dialect.change(&mut wire, state, it).await,
+                Request::Range(it) => plan.dialect.change(&mut wire, state, it).await,
+                it => plan.dialect.ask(&mut wire, state, it, op.key, plan.tap.as_ref()).await,
             }
         };
         let reply = match timeout_at(deadline, asked).await {

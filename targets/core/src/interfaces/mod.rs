@@ -28,6 +28,7 @@ use crate::environment::MemberChange;
 use crate::links::NodeId;
 use bank::BankRequest;
 use checkers_core::history::{Datum, Op, Outcome};
+use checkers_core::ranges::RangeRequest;
 use commit::CommitRequest;
 use consensus::ConsensusRequest;
 use counter::CounterRequest;
@@ -113,6 +114,8 @@ pub enum Request {
     Members(MemberChange),
     /// Through `topic`.
     Topic(TopicRequest),
+    /// A delete, scan or batch, which only the clients of databases send.
+    Range(RangeRequest),
 }
 
 impl Interface {
@@ -175,6 +178,12 @@ impl Interface {
         }
     }
 
+    /// The same for a store that may also have deletes, scans and batches.
+    pub fn request_or_range(self, op: &Op) -> Option<Request> {
+        let range = || RangeRequest::of(op).filter(|_| self == Self::Kv);
+        self.request(op).or_else(|| range().map(Request::Range))
+    }
+
     /// Shows every key that an operation is about, with the values that belong to it, and puts
     /// another key in its place. The keys of a transaction stand in its argument.
     pub fn rename_keys(
@@ -224,6 +233,7 @@ impl Request {
             Self::Bank(request) => matches!(request, BankRequest::Read),
             Self::Commit(request) => matches!(request, CommitRequest::Outcome { .. }),
             Self::Topic(request) => matches!(request, TopicRequest::Read { .. }),
+            Self::Range(request) => matches!(request, RangeRequest::Scan(..)),
             // An id that nobody was shown is of no use to anybody, but a queue has lost a value.
             Self::Ids(IdsRequest) | Self::Queue(_) | Self::Members(_) => false,
         }
@@ -235,6 +245,7 @@ impl Request {
         match self {
             Self::Txn(TxnRequest(steps)) => 14 + 21 * steps.len(),
             Self::Topic(TopicRequest::Txn { sends, .. }) => 14 + 20 * sends.len(),
+            Self::Range(RangeRequest::Batch(entries)) => 14 + 21 * entries.len(),
             _ => 34,
         }
     }
@@ -246,13 +257,21 @@ impl Request {
 
     /// What an answer means for the operation that was asked for in this way.
     pub fn answer(&self, op: &Op, reply: Reply) -> Answer {
-        Answer::Settled(match reply {
+        match reply {
+            Reply::Elsewhere(node) => Answer::Elsewhere(node),
+            reply => Answer::Settled(self.outcome(op, reply)),
+        }
+    }
+
+    /// The same for a client that does not follow a redirect.
+    pub fn outcome(&self, op: &Op, reply: Reply) -> Outcome {
+        match reply {
             Reply::Done => Outcome::Ok(op.value.clone()),
             Reply::Value(value) => Outcome::Ok(value.into()),
             Reply::Refused(why) => Outcome::Fail(why),
-            Reply::Elsewhere(node) => return Answer::Elsewhere(node),
+            Reply::Elsewhere(_) => self.silence("redirected"),
             Reply::Unknown => self.silence("unknown"),
-        })
+        }
     }
 }
 

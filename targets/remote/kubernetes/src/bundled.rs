@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 use std::sync::Arc;
 use targets_core::threads;
 use targets_linux::cluster::NODE_PORT;
-use targets_ssh::{Grants, Host, Hosts, Wanted};
+use targets_ssh::{Grants, Host, HostSpec, Hosts};
 
 const LABEL: (&str, &str) = ("tribunal/created-for", "bundled-system");
 const CONTAINER: &str = "node";
@@ -151,7 +151,14 @@ fn start(
         let relay = Relay::start(&[NODE_PORT], Arc::new(move |port| Some((route.clone(), port))))?;
         let (wire, process) = exec(AgentKind::Network.word(), true)?;
         let (address, never) = (Some(address), Vec::new());
-        let wanted = Wanted { name: name.clone(), address, port: NODE_PORT, grants, never };
+        let wanted = HostSpec {
+            name: name.clone(),
+            address,
+            port: NODE_PORT,
+            grants,
+            never,
+            settings: Default::default(),
+        };
         let mut host =
             Host::new(&wanted, wire, Some((relay.address, NODE_PORT).into())).map_err(other)?;
         agents::require_same_version(&host.ready.ready)?;

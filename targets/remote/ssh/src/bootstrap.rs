@@ -8,7 +8,9 @@ use super::program::Program;
 use super::progress::Upload;
 use super::session::{LoginError, SessionTransport};
 use super::transport::{Transport, Tunnel};
-use super::{Host, HostSettings, POLICY_FLAG, ReachError, Ready, RestartedAgent, Wanted, greeting};
+use super::{
+    Host, HostSettings, HostSpec, POLICY_FLAG, ReachError, Ready, RestartedAgent, greeting,
+};
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr, TcpListener};
 use std::os::unix::net::UnixStream;
@@ -42,29 +44,26 @@ struct Login {
     boot_id: String,
 }
 
-pub(super) fn reach(wanted: &Wanted, settings: &HostSettings) -> Result<Host, ReachError> {
-    let Login { wire, ready, address, tunnel, connection, boot_id } =
-        start_agent(wanted, settings, None)?;
-    let mut host = Host::greeted(&Wanted { address, ..wanted.clone() }, wire, tunnel, ready)?;
+pub(super) fn reach(wanted: &HostSpec) -> Result<Host, ReachError> {
+    let Login { wire, ready, address, tunnel, connection, boot_id } = start_agent(wanted, None)?;
+    let mut host = Host::greeted(&HostSpec { address, ..wanted.clone() }, wire, tunnel, ready)?;
     // sudo does not pass the variable on.
     host.ready.connection = Some(connection).filter(|it| !it.is_empty());
-    (host.settings, host.boot_id) = (settings.clone(), boot_id);
+    host.boot_id = boot_id;
     Ok(host)
 }
 
 pub(super) fn restart_agent(host: &Host) -> Result<RestartedAgent, String> {
     let (name, address, never) = (host.name.clone(), Some(host.address), host.never.clone());
-    let wanted = Wanted { name, address, port: host.port, grants: host.grants, never };
-    let login = start_agent(&wanted, &host.settings, Some(host)).map_err(|it| it.to_string())?;
+    let settings = host.settings.clone();
+    let wanted = HostSpec { name, address, port: host.port, grants: host.grants, never, settings };
+    let login = start_agent(&wanted, Some(host)).map_err(|it| it.to_string())?;
     Ok(RestartedAgent { wire: login.wire, boot_id: login.boot_id })
 }
 
 /// After a reboot, `earlier` has the tunnel that the clients know.
-fn start_agent(
-    wanted: &Wanted,
-    settings: &HostSettings,
-    earlier: Option<&Host>,
-) -> Result<Login, ReachError> {
+fn start_agent(wanted: &HostSpec, earlier: Option<&Host>) -> Result<Login, ReachError> {
+    let settings = &wanted.settings;
     let (transport, is_direct) = choose_transport(&wanted.name, settings)?;
     let look_for = |program: &Program| -> Result<[String; 5], String> {
         let installed = settings.agent.as_ref().map(|(agent, _)| quote(agent));

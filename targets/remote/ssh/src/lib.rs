@@ -123,7 +123,7 @@ impl Grants {
 
 /// A host as the user names it.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Wanted {
+pub struct HostSpec {
     /// Its name, as `ssh NAME` takes it.
     pub name: String,
     /// Where the other hosts reach it; nothing for the address at which its SSH server is reached.
@@ -134,6 +134,8 @@ pub struct Wanted {
     pub grants: Grants,
     /// Addresses whose packets no fault may touch.
     pub never: Vec<IpAddr>,
+    /// How it is reached, and what a run does there.
+    pub settings: HostSettings,
 }
 
 /// A service that runs on the hosts already.
@@ -225,7 +227,7 @@ impl Host {
     /// # Errors
     /// What the agent said instead.
     pub fn new(
-        wanted: &Wanted,
+        wanted: &HostSpec,
         wire: UnixStream,
         tunnel: Option<SocketAddr>,
     ) -> Result<Self, String> {
@@ -234,7 +236,7 @@ impl Host {
     }
 
     fn greeted(
-        wanted: &Wanted,
+        wanted: &HostSpec,
         wire: UnixStream,
         tunnel: Option<SocketAddr>,
         ready: Ready,
@@ -250,7 +252,7 @@ impl Host {
             grants: wanted.grants,
             never: wanted.never.clone(),
             ready,
-            settings: HostSettings::default(),
+            settings: wanted.settings.clone(),
             boot_id: String::new(),
             line: nodes::Line::open(wanted.name.clone(), wire)
                 .map_err(|error| error.to_string())?,
@@ -377,8 +379,8 @@ pub fn login_of(name: &str, settings: &HostSettings) -> Option<String> {
 }
 
 /// What a run would do on a host, before anybody is asked.
-pub fn steps(wanted: &Wanted) -> Vec<String> {
-    let Wanted { name, port, grants, never, .. } = wanted;
+pub fn steps(wanted: &HostSpec) -> Vec<String> {
+    let HostSpec { name, port, grants, never, .. } = wanted;
     let mut steps = vec![
         format!("ssh -G {name}: resolve its address, user, keys and jump hosts"),
         "copy this binary to ~/.cache/tribunal once; nothing else is left behind".to_owned(),
@@ -407,8 +409,8 @@ pub fn steps(wanted: &Wanted) -> Vec<String> {
 /// # Errors
 /// What was refused, and what to do.
 #[cfg(feature = "ssh")]
-pub fn connect(wanted: &Wanted, settings: &HostSettings) -> Result<Host, ReachError> {
-    bootstrap::reach(wanted, settings)
+pub fn connect(wanted: &HostSpec) -> Result<Host, ReachError> {
+    bootstrap::reach(wanted)
 }
 
 #[cfg(feature = "ssh")]
@@ -419,28 +421,12 @@ fn restart_agent(_: &Host) -> Result<RestartedAgent, String> {
     Err("this binary was built without SSH support".to_owned())
 }
 
-/// As [`connect`], with the error as text.
-///
-/// # Errors
-/// What was refused, and what to do.
-pub fn reach_with(wanted: &Wanted, settings: &HostSettings) -> Result<Host, String> {
-    connect(wanted, settings).map_err(|error| error.to_string())
-}
-
-/// The same with the default settings.
-///
-/// # Errors
-/// What was refused, and what to do.
-pub fn reach(wanted: &Wanted) -> Result<Host, String> {
-    reach_with(wanted, &HostSettings::default())
-}
-
 /// Nobody is reached by a program that was built without SSH.
 ///
 /// # Errors
 /// Always.
 #[cfg(not(feature = "ssh"))]
-pub fn connect(_: &Wanted, _: &HostSettings) -> Result<Host, ReachError> {
+pub fn connect(_: &HostSpec) -> Result<Host, ReachError> {
     Err("this binary was built without SSH support; rebuild it with the default features"
         .to_owned()
         .into())
@@ -448,13 +434,20 @@ pub fn connect(_: &Wanted, _: &HostSettings) -> Result<Host, ReachError> {
 
 #[cfg(test)]
 mod tests {
-    use super::{Grants, HOST_IN_USE, Host, ReachError, Refusal, Wanted, greeting};
+    use super::{Grants, HOST_IN_USE, Host, HostSpec, ReachError, Refusal, greeting};
     use std::io::Write;
     use std::os::unix::net::UnixStream;
 
-    fn wanted() -> Wanted {
+    fn wanted() -> HostSpec {
         let (name, address, port) = ("db1".to_owned(), None, 7000);
-        Wanted { name, address, port, grants: Grants::PROCESSES, never: Vec::new() }
+        HostSpec {
+            name,
+            address,
+            port,
+            grants: Grants::PROCESSES,
+            never: Vec::new(),
+            settings: Default::default(),
+        }
     }
 
     fn host(says: &str) -> Result<Host, String> {

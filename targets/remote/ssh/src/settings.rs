@@ -1,6 +1,4 @@
-//! What an inventory and a system's file say about one host, beyond the released [`Wanted`].
-//!
-//! [`Wanted`]: super::Wanted
+//! What an inventory and a system's file say about one host.
 
 use super::{PowerSwitch, Running};
 use serde::{Deserialize, Serialize};
@@ -13,7 +11,7 @@ pub const POLICY_FLAG: &str = "--agent-with-policy";
 
 /// How a host is reached, and what a run does there.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
+
 pub struct HostSettings {
     /// A command that runs its further arguments on the host, in place of SSH.
     pub transport: Option<Vec<String>>,

@@ -95,9 +95,8 @@ pub(super) fn assigned(argument: &str, system: SystemUnderTest) -> Result<Invent
     }
     inventory.reorder(&order);
     let nodes = topology.nodes().iter().zip(config.ready_ports(&topology));
-    for ((node, port), (host, settings)) in
-        nodes.zip(inventory.hosts.iter_mut().zip(&mut inventory.settings))
-    {
+    for ((node, port), host) in nodes.zip(&mut inventory.hosts) {
+        let settings = &mut host.settings;
         settings.service = file.service_of(&node.role);
         if settings.service.is_none() {
             continue;
@@ -118,9 +117,8 @@ pub(super) fn assigned(argument: &str, system: SystemUnderTest) -> Result<Invent
 
 /// Reaches hosts, all at the same time.
 pub(super) fn reach(inventory: &Inventory) -> Vec<(&str, Result<Host, String>)> {
-    let wanted = inventory.hosts.iter().zip(&inventory.settings).collect();
-    threads::at_once(wanted, |(wanted, settings)| {
-        (&*wanted.name, targets_ssh::reach_with(wanted, settings))
+    threads::at_once(inventory.hosts.iter().collect(), |wanted| {
+        (&*wanted.name, targets_ssh::connect(wanted).map_err(|error| error.to_string()))
     })
 }
 

@@ -9,7 +9,7 @@ use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
 use targets_core::threads;
-use targets_ssh::{Host, HostSettings, Leftovers, ReachError, Running, Wanted};
+use targets_ssh::{Host, HostSpec, Leftovers, ReachError, Running};
 
 /// How long the agent of a killed run may hold its host, and a service may take to come back.
 const LOCK_FREE_WITHIN: Duration = Duration::from_secs(15);
@@ -25,8 +25,8 @@ pub(super) enum Caller {
 }
 
 pub(super) struct HostToHeal {
-    pub(super) wanted: Wanted,
-    pub(super) settings: HostSettings,
+    pub(super) wanted: HostSpec,
+
     /// The file of a run that has cut the host's power, and has not seen it return.
     pub(super) power_marker: Option<PathBuf>,
 }
@@ -89,9 +89,9 @@ fn forget_power_failures(connections: &[Connection]) {
 impl HostToHeal {
     fn connect(&self) -> Connection {
         // The host's records may name another service.
-        let mut settings = self.settings.clone();
-        settings.service = None;
-        let host = targets_ssh::connect(&self.wanted, &settings)?;
+        let mut wanted = self.wanted.clone();
+        wanted.settings.service = None;
+        let host = targets_ssh::connect(&wanted)?;
         let leftovers = host.leftovers()?;
         Ok((host, leftovers))
     }
@@ -103,7 +103,9 @@ impl HostToHeal {
         mode: Mode,
     ) -> Result<String, String> {
         let (name, mut done) = (&self.wanted.name, Vec::new());
-        if let (Err(ReachError::Failed(why)), Some(switch)) = (&*connection, &self.settings.power) {
+        if let (Err(ReachError::Failed(why)), Some(switch)) =
+            (&*connection, &self.wanted.settings.power)
+        {
             let on = &switch.on;
             if !is_off_by_peer_record && self.power_marker.is_none() {
                 return Err(format!("cannot be reached: {why}; if it is off, `{on}` restores it"));
@@ -141,13 +143,13 @@ impl HostToHeal {
         leftovers: &Leftovers,
         mode: Mode,
     ) -> Result<Vec<String>, String> {
-        let (of_run, mut states) = (self.settings.service.as_ref(), Vec::new());
+        let (of_run, mut states) = (self.wanted.settings.service.as_ref(), Vec::new());
         let is_other = |it: &&Running| of_run.is_none_or(|known| known.process != it.process);
         if let Some(recorded) = leftovers.service.as_ref().filter(is_other) {
             let original = (host.address, host.port);
             (host.address, host.port) = match leftovers.address {
                 Some(address) => (address.ip(), address.port()),
-                _ => (host.address, self.settings.ports.first().copied().unwrap_or(0)),
+                _ => (host.address, self.wanted.settings.ports.first().copied().unwrap_or(0)),
             };
             states.push(restore_service(host, recorded, false, mode)?);
             (host.address, host.port) = original;

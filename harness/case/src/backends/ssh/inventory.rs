@@ -25,7 +25,7 @@ use std::net::IpAddr;
 use std::path::Path;
 use targets_core::user_input::read_settings_file;
 use targets_linux::cluster::NODE_PORT;
-use targets_ssh::{DEFAULT_POLICY, Grants, HostSettings, PowerSwitch, Wanted};
+use targets_ssh::{DEFAULT_POLICY, Grants, HostSettings, HostSpec, PowerSwitch};
 
 /// How many hosts a run can have.
 const HOSTS_MAX: usize = checkers_core::CLUSTER_NODES_MAX as usize;
@@ -36,11 +36,9 @@ const DEFAULT_BOOT_TIMEOUT: &str = "5m";
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Inventory {
     /// The hosts, each with what may be done to it.
-    pub hosts: Vec<Wanted>,
+    pub hosts: Vec<HostSpec>,
     /// From when until when runs may begin, on the clock of this machine.
     window: Option<(Time, Time)>,
-    /// What else it says of each host.
-    pub(super) settings: Vec<HostSettings>,
     /// The role of each host, if it says one.
     pub(super) roles: Vec<Option<String>>,
     pub(super) health: Option<HealthCheck>,
@@ -176,22 +174,18 @@ impl Inventory {
 
     /// Hosts with their options of `ssh`, on which a run may touch only what it starts itself.
     fn of_names(hosts: &[(String, Vec<String>)]) -> Self {
-        let wanted = |(name, _): &(String, _)| Wanted {
+        let wanted = |(name, ssh_options): &(String, Vec<String>)| HostSpec {
             name: name.trim().to_owned(),
             address: None,
             port: NODE_PORT,
             grants: Grants::PROCESSES,
             never: Vec::new(),
-        };
-        let settings = |(_, options): &(_, Vec<String>)| {
-            let mut settings = HostSettings::default();
-            settings.ssh_options.clone_from(options);
-            settings
+            settings: HostSettings { ssh_options: ssh_options.clone(), ..HostSettings::default() },
         };
         Self {
             hosts: hosts.iter().map(wanted).collect(),
             window: None,
-            settings: hosts.iter().map(settings).collect(),
+
             roles: vec![None; hosts.len()],
             health: None,
             max_down: None,
@@ -264,12 +258,13 @@ impl Inventory {
         };
         let (common, policy) = (One::default(), file.policy.as_deref().unwrap_or(DEFAULT_POLICY));
         for (at, name) in names.iter().enumerate() {
-            let (wanted, settings) = (&mut inventory.hosts[at], &mut inventory.settings[at]);
+            let wanted = &mut inventory.hosts[at];
             let own = file.host.get(name).unwrap_or(&common);
             let faults = own.faults.as_ref().unwrap_or(&file.faults);
             (wanted.address, wanted.grants) = (own.address, grants(faults));
             wanted.port = own.port.or(file.port).unwrap_or(NODE_PORT);
             wanted.never.clone_from(&file.never_touch);
+            let settings = &mut wanted.settings;
             settings.transport.clone_from(&file.transport);
             settings.agent = file.agent.clone().map(|agent| (agent, policy.to_owned()));
             settings.ports.clone_from(own.ports.as_ref().unwrap_or(&file.ports));
@@ -290,7 +285,7 @@ impl Inventory {
     /// Puts the hosts into this order.
     pub(super) fn reorder(&mut self, order: &[usize]) {
         self.hosts = order.iter().map(|at| self.hosts[*at].clone()).collect();
-        self.settings = order.iter().map(|at| self.settings[*at].clone()).collect();
+
         self.roles = order.iter().map(|at| self.roles[*at].clone()).collect();
     }
 
@@ -364,9 +359,12 @@ mod tests {
         let read =
             |rest: &str| Inventory::read(&format!("hosts = ['a', 'b;c']\n{rest}"), ".".as_ref());
         let commands = "power-off = 'stop {host}'\npower-on = 'start {host}'";
-        assert_eq!(read(commands).unwrap().settings[0].power, None);
+        assert_eq!(read(commands).unwrap().hosts[0].settings.power, None);
         let granted = format!("faults = ['kill', 'power']\n{commands}");
-        assert_eq!(read(&granted).unwrap().settings[1].power.as_ref().unwrap().off, "stop 'b;c'");
+        assert_eq!(
+            read(&granted).unwrap().hosts[1].settings.power.as_ref().unwrap().off,
+            "stop 'b;c'"
+        );
         for (from, to, error) in [
             ("'kill', ", "", "also needs the grant"),
             ("stop {host}", "stop a", "the same machine"),

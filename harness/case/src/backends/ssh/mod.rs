@@ -72,28 +72,23 @@ impl Backend for Ssh {
     }
 
     fn grants(&self, argument: Option<&str>, system: SystemUnderTest) -> Result<Grants, Failure> {
-        let Inventory { hosts, settings, .. } =
-            connect::assigned(argument.unwrap_or_default(), system)?;
+        let Inventory { hosts, .. } = connect::assigned(argument.unwrap_or_default(), system)?;
         let common = hosts.iter().map(|host| host.grants).reduce(targets_ssh::Grants::and);
-        let has_power = settings.iter().all(|it| it.power.is_some());
+        let has_power = hosts.iter().all(|it| it.settings.power.is_some());
         let capabilities =
             targets_ssh::granted(common.unwrap_or(targets_ssh::Grants::NONE), has_power);
         if running_service(system).is_none() {
             return Ok(Grants { capabilities, ..Grants::default() });
         }
-        let without_commands =
-            hosts.iter().zip(&settings).map(|(host, settings)| match settings.agent {
-                Some(_) => {
-                    Some(format!("{} has an installed agent, which runs no commands", host.name))
-                }
-                None => (!settings.may_run_commands).then(|| {
-                    format!(
-                        "{} needs the grant \"commands\" in `faults` of the inventory",
-                        host.name
-                    )
-                }),
-            });
-        let may_corrupt = settings.iter().all(|it| it.may_corrupt);
+        let without_commands = hosts.iter().map(|host| match host.settings.agent {
+            Some(_) => {
+                Some(format!("{} has an installed agent, which runs no commands", host.name))
+            }
+            None => (!host.settings.may_run_commands).then(|| {
+                format!("{} needs the grant \"commands\" in `faults` of the inventory", host.name)
+            }),
+        });
+        let may_corrupt = hosts.iter().all(|it| it.settings.may_corrupt);
         let refusal = Box::new(move |fault: &_| guard::refusal(fault, may_corrupt));
         Ok(Grants { capabilities, refusal, without_commands: without_commands.collect() })
     }
@@ -180,11 +175,12 @@ pub fn inventory(
         Some(system) => connect::assigned(hosts, system)?,
         None => Inventory::find(hosts)?,
     };
-    for text in preview::installation(&inventory.hosts, &inventory.settings) {
+    for text in preview::installation(&inventory.hosts) {
         say(&text);
     }
     if is_dry_run {
-        let steps = inventory.hosts.iter().zip(&inventory.settings).map(|(wanted, settings)| {
+        let steps = inventory.hosts.iter().map(|wanted| {
+            let settings = &wanted.settings;
             let mut steps = targets_ssh::steps(wanted);
             if let Some((agent, _)) = &settings.agent {
                 steps.splice(1..3, [format!("start {agent} as root, within its policy")]);

@@ -8,7 +8,7 @@ use harness_config::exit::Failure;
 use harness_config::system_file::SystemUnderTest;
 use harness_config::terminal::screen::harmless_sentence;
 use std::collections::BTreeSet;
-use targets_ssh::{Grants, Host, HostSettings, POLICY_FLAG, Policy, Running, Wanted};
+use targets_ssh::{Grants, Host, HostSettings, HostSpec, POLICY_FLAG, Policy, Running};
 
 /// Connects to the hosts only if they have an existing service.
 pub(super) fn of_run(argument: &str, system: SystemUnderTest) -> Result<Preview, Failure> {
@@ -66,18 +66,13 @@ fn fault_names(grants: Grants, settings: &HostSettings) -> Vec<String> {
 }
 
 /// The sudoers lines and the policies for hosts that have an `agent`, each once.
-pub(super) fn installation(wanted: &[Wanted], settings: &[HostSettings]) -> Vec<String> {
-    let of_host = |(host, settings): (&Wanted, &HostSettings)| {
-        [host.port].into_iter().chain(settings.ports.clone())
-    };
-    let ports: BTreeSet<u16> = wanted
-        .iter()
-        .zip(settings)
-        .filter(|(_, it)| it.service.is_some())
-        .flat_map(of_host)
-        .collect();
+pub(super) fn installation(wanted: &[HostSpec]) -> Vec<String> {
+    let ports_of = |host: &HostSpec| [host.port].into_iter().chain(host.settings.ports.clone());
+    let with_service = wanted.iter().filter(|host| host.settings.service.is_some());
+    let ports: BTreeSet<u16> = with_service.flat_map(ports_of).collect();
     let mut texts: Vec<(Vec<&str>, String)> = Vec::new();
-    for (host, settings) in wanted.iter().zip(settings) {
+    for host in wanted {
+        let settings = &host.settings;
         let Some((agent, path)) = &settings.agent else { continue };
         let mut policy = Policy::default();
         let service = settings.service.clone();

@@ -11,7 +11,7 @@ use nemesis::ledger::Mode;
 use serde::{Deserialize, Serialize};
 use std::net::IpAddr;
 use targets_core::links::NodeId;
-use targets_ssh::{Grants, Host, HostSettings, PowerSwitch, Wanted};
+use targets_ssh::{Grants, Host, HostSettings, HostSpec, PowerSwitch};
 
 /// In a run's directory for as long as its hosts are not known to be healed.
 pub(super) const FILE: &str = "hosts.json";
@@ -53,10 +53,10 @@ pub(super) fn heal_inventory(inventory: Inventory, mode: Mode) -> Vec<Finding> {
     let ended = runs.iter().filter(|run| !registry::is_active(run));
     let hosts_of = |run| Some(Visited::read(run).ok()?.hosts_to_heal(run));
     let known = Vec::from_iter(ended.filter_map(hosts_of).flatten());
-    let hosts = inventory.hosts.into_iter().zip(inventory.settings).map(|(wanted, settings)| {
-        let mut same = known.iter().filter(|it| it.settings.power == settings.power);
+    let hosts = inventory.hosts.into_iter().map(|wanted| {
+        let mut same = known.iter().filter(|it| it.wanted.settings.power == wanted.settings.power);
         let power_marker = same.find_map(|it| it.power_marker.clone());
-        HostToHeal { wanted: Wanted { grants: Grants::NONE, ..wanted }, settings, power_marker }
+        HostToHeal { wanted: HostSpec { grants: Grants::NONE, ..wanted }, power_marker }
     });
     let mut findings = heal_hosts(&Vec::from_iter(hosts), mode, Caller::Heal);
     findings.extend(inventory.health.as_ref().map(health_finding));
@@ -75,14 +75,14 @@ impl Visited {
     fn hosts_to_heal(&self, run: &RunDir) -> Vec<HostToHeal> {
         let markers = (0..=u8::MAX).map(|node| PowerSwitch::marker(run.path(), NodeId(node)));
         let hosts = self.hosts.iter().zip(markers).map(|(host, marker)| HostToHeal {
-            wanted: Wanted {
+            wanted: HostSpec {
                 name: host.name.clone(),
                 address: Some(host.address),
                 port: host.port,
                 grants: Grants::NONE,
                 never: Vec::new(),
+                settings: host.settings.clone(),
             },
-            settings: host.settings.clone(),
             power_marker: Some(marker).filter(|it| it.exists()),
         });
         hosts.collect()

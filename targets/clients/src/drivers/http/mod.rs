@@ -77,11 +77,11 @@ const ELSEWHERE: [u16; 2] = [307, 308];
 
 const KEYS: &[Key] = &[
     Key::new::<String>("http"),
-    Key::secret::<headers::Templates>("headers").tolerated(),
-    Key::new::<String>("ca").tolerated(),
-    Key::new::<String>("server-name").tolerated(),
-    Key::new::<String>("certificate").tolerated(),
-    Key::new::<String>("key").tolerated(),
+    Key::secret::<headers::Templates>("headers"),
+    Key::new::<String>("ca"),
+    Key::new::<String>("server-name"),
+    Key::new::<String>("certificate"),
+    Key::new::<String>("key"),
     login::KEY,
     signing::KEY,
     signing::CREATE_BUCKET,

@@ -6,7 +6,6 @@ use super::super::sql::replacements::Replacements;
 use super::super::sql::statements::{Sql, is_one_statement};
 use super::super::sql::transaction::Variety;
 use super::super::tls::Tls;
-use super::super::typed_request::TypedRequest;
 use super::super::wire::version_outcome;
 use super::super::{ConfigError, Connection, LEADER, VERSION};
 use super::PORT;
@@ -148,7 +147,7 @@ impl Client for MysqlClient {
             let answer = answer.unwrap_or(Err(SqlError::Timeout));
             return self.conclude_text((node, session), (op, text), answer);
         }
-        let Some(request) = TypedRequest::of(self.plan.interface, op) else {
+        let Some(request) = self.plan.interface.request_or_range(op) else {
             return Outcome::Fail("unsupported operation".into());
         };
         if let Some(name) = self.plan.variety.sql.missing_statement(&request) {
@@ -162,7 +161,7 @@ impl Client for MysqlClient {
             (&self.plan.tap, &done)
         {
             tap.note(
-                request.to_string(),
+                format!("{request:?}"),
                 done.as_ref().map_or_else(ToString::to_string, |_| "committed".to_owned()),
             );
         }

@@ -2,7 +2,6 @@
 
 use super::super::sql::statements::{self, Dialect, Sql, Statement};
 use super::super::sql::transaction::{ErrorKind, Statements, Variety};
-use super::super::typed_request::TypedRequest;
 use super::errors::SqlError;
 use crate::answer::text_of_bytes;
 use crate::description::Isolation;
@@ -155,7 +154,7 @@ impl Session {
     pub(super) async fn carry_out(
         &mut self,
         variety: &Variety,
-        request: &TypedRequest,
+        request: &Request,
     ) -> Result<Reply, SqlError> {
         let sql = &variety.sql;
         self.has_sent_commit = false;
@@ -163,12 +162,10 @@ impl Session {
         // If the user's statement has opened no transaction, any later one may commit.
         self.has_sent_commit = sql.own_begin().is_some() && !self.is_in_transaction();
         let reply = match request {
-            TypedRequest::Plain(Request::Txn(TxnRequest(steps))) => {
-                variety.run(self, steps).await?
-            }
-            TypedRequest::Plain(Request::Kv(request)) => self.kv(sql, *request).await?,
-            TypedRequest::Plain(Request::Bank(request)) => self.bank(sql, *request).await?,
-            TypedRequest::Range(request) => {
+            Request::Txn(TxnRequest(steps)) => variety.run(self, steps).await?,
+            Request::Kv(request) => self.kv(sql, *request).await?,
+            Request::Bank(request) => self.bank(sql, *request).await?,
+            Request::Range(request) => {
                 let mut rows = Vec::new();
                 for statement in sql.range_statements(request) {
                     rows = self.query(&statement).await?;

@@ -10,7 +10,6 @@ use super::super::sql::statements::{Sql, is_one_statement};
 use super::super::sql::transaction::Variety;
 use super::super::tls::Tls;
 use super::super::transport::connect;
-use super::super::typed_request::TypedRequest;
 use super::super::wire::version_outcome;
 use super::super::{ConfigError, Connection, LEADER, VERSION};
 use super::address::{Address, SslMode};
@@ -25,6 +24,7 @@ use std::sync::Arc;
 use targets_core::address_book::AddressBook;
 use targets_core::client::{AnyClient, Client};
 use targets_core::interfaces::Interface;
+use targets_core::interfaces::Request;
 use targets_core::links::NodeId;
 use targets_core::remote_client::ClientOptions;
 use targets_core::tap::Tap;
@@ -100,7 +100,7 @@ impl Client for PostgresClient {
         if let Some(text) = user_text(self.plan.interface, op) {
             return self.send_text(node, op, text).await;
         }
-        let Some(request) = TypedRequest::of(self.plan.interface, op) else {
+        let Some(request) = self.plan.interface.request_or_range(op) else {
             return Outcome::Fail("unsupported operation".into());
         };
         if let Some(name) = self.plan.variety.sql.missing_statement(&request) {
@@ -148,7 +148,7 @@ impl Client for PostgresClient {
 }
 
 /// What an error means for the operation that it ended.
-fn outcome(request: &TypedRequest, progress: Progress, refusal: &Refusal) -> Outcome {
+fn outcome(request: &Request, progress: Progress, refusal: &Refusal) -> Outcome {
     let why = refusal.text().to_owned();
     match progress {
         Progress::Committing if !refusal.is_definite() => request.silence(why),
@@ -256,7 +256,7 @@ mod tests {
     fn only_a_commit_that_may_have_been_heard_leaves_a_question_open() {
         let said = |writes: bool, progress: Progress, code: Option<&str>| {
             let step = if writes { Micro::Append(1, 2) } else { Micro::Read(1) };
-            let request = super::TypedRequest::Plain(Request::Txn(TxnRequest(vec![step])));
+            let request = Request::Txn(TxnRequest(vec![step]));
             assert_eq!(Interface::Txn.name(), "txn");
             match outcome(&request, progress, &Refusal::new(code, "why")) {
                 Outcome::Ok(_) => "ok",

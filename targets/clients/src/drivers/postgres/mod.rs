@@ -48,10 +48,10 @@ const KEYS: &[Key] = &[
     Key::url("postgres"),
     Key::new::<Isolation>("isolation"),
     replacements::KEY,
-    Key::new::<String>("ca").tolerated(),
-    Key::new::<String>("server-name").tolerated(),
-    Key::new::<String>("certificate").tolerated(),
-    Key::new::<String>("key").tolerated(),
+    Key::new::<String>("ca"),
+    Key::new::<String>("server-name"),
+    Key::new::<String>("certificate"),
+    Key::new::<String>("key"),
 ];
 
 pub(super) const DRIVER: Driver = Driver;

@@ -9,7 +9,6 @@
 use super::super::sql::statements::{Dialect, Sql, Statement, named_row, range_reply};
 use super::super::sql::transaction::{ErrorKind, Statements, Variety};
 use super::super::transport::Transport;
-use super::super::typed_request::TypedRequest;
 use super::address::Address;
 use super::errors::{OpenError, Refusal};
 use super::rows::Rows;
@@ -191,21 +190,16 @@ impl Session {
     pub(super) async fn carry_out(
         &self,
         variety: &Variety,
-        request: &TypedRequest,
+        request: &Request,
         progress: &mut Progress,
     ) -> Result<Reply, Refusal> {
         self.reception.renew();
-        let request = match request {
-            TypedRequest::Plain(request) => request,
-            TypedRequest::Range(request) => {
-                *progress = Progress::Committing;
-                let rows = self
-                    .query_and_commit(&variety.sql.range_statements(request).join("\n; "))
-                    .await?;
-                return rows.read(|rows| range_reply(request, rows));
-            }
-        };
         match request {
+            Request::Range(request) => {
+                *progress = Progress::Committing;
+                let statements = variety.sql.range_statements(request).join("\n; ");
+                self.query_and_commit(&statements).await?.read(|rows| range_reply(request, rows))
+            }
             Request::Txn(TxnRequest(steps)) => self.txn(variety, steps, progress).await,
             Request::Kv(request) => self.kv(&variety.sql, *request, progress).await,
             Request::Bank(request) => self.bank(&variety.sql, *request, progress).await,
@@ -326,9 +320,9 @@ impl Statements for &Session {
 }
 
 /// What is said for a request, as a person would write it.
-pub(super) fn spoken(request: &TypedRequest) -> String {
-    let TypedRequest::Plain(Request::Txn(TxnRequest(steps))) = request else {
-        return request.to_string();
+pub(super) fn spoken(request: &Request) -> String {
+    let Request::Txn(TxnRequest(steps)) = request else {
+        return format!("{request:?}");
     };
     let steps = steps.iter().map(|step| match step {
         Micro::Read(key) => format!("SELECT key {key}; "),

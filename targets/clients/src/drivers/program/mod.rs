@@ -37,7 +37,7 @@ use tokio::process::Command;
 const KEYS: &[Key] = &[
     Key::new::<description::Command>("program"),
     // The functions that the program knows; `read` and `write` by default.
-    Key::new::<Vec<String>>("functions").tolerated(),
+    Key::new::<Vec<String>>("functions"),
     // Whether one process of the program serves all clients of a node.
     Key::new::<bool>("shared"),
     super::config::RETRY,

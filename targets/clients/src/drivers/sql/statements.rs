@@ -1,6 +1,5 @@
 //! The text of statements. Nothing but numbers and quoted saved values is ever put into one. Pure.
 
-use super::super::typed_request::TypedRequest;
 use super::forms::{INDEXES, SqlForms, TABLES};
 use super::replacements::Replacements;
 use checkers_core::ranges::RangeRequest;
@@ -61,10 +60,10 @@ impl Sql {
     }
 
     /// A statement that a request needs, and that the user's tables do not have.
-    pub(in super::super) fn missing_statement(&self, request: &TypedRequest) -> Option<&str> {
-        let (TypedRequest::Plain(request), true) = (request, self.has_own_tables) else {
+    pub(in super::super) fn missing_statement(&self, request: &Request) -> Option<&str> {
+        if !self.has_own_tables {
             return None;
-        };
+        }
         let of_step = |step: &Micro| match step {
             Micro::Read(_) => "read",
             Micro::Write(..) => "write",

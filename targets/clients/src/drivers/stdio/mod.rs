@@ -38,7 +38,7 @@ const RELAY_PORT: u16 = 7411;
 
 const KEYS: &[Key] = &[
     Key::new::<bool>(NAME),
-    Key::new::<Vec<String>>("functions").tolerated(),
+    Key::new::<Vec<String>>("functions"),
     super::config::RETRY,
     encoding::KEY_PREFIX,
     encoding::VALUES,
