@@ -46,7 +46,7 @@ pub use targets_core::system::Target;
 pub use test::{Operation, Test, TestRun, Violation};
 pub use workloads::generator::{self, Generator};
 
-use harness_case::cli::invocation::{Action, Invocation};
+use harness_commands::cli::invocation::{Action, Invocation};
 use harness_config::exit;
 use harness_config::terminal::output;
 use std::process::ExitCode;
@@ -110,15 +110,16 @@ pub fn main_with(own: &'static [Target]) -> ExitCode {
         return exit::conclude(served.map(|()| exit::Ending::Valid).map_err(Failure::SetUp));
     }
     if let [_, flag, settings, _, ..] = &words[..]
-        && flag == harness_control::supervisor::FLAG
+        && flag == harness_case::control::supervisor::FLAG
     {
-        let served = harness_control::supervisor::main(&settings.to_string_lossy(), &words[3..]);
+        let served =
+            harness_case::control::supervisor::main(&settings.to_string_lossy(), &words[3..]);
         return exit::conclude(
             served.map(|()| exit::Ending::Valid).map_err(|it| Failure::SetUp(it.to_string())),
         );
     }
-    if words.get(1).is_some_and(|flag| flag == harness_control::host_ports::FLAG) {
-        let served = harness_control::host_ports::relay().map(|()| exit::Ending::Valid);
+    if words.get(1).is_some_and(|flag| flag == harness_case::control::host_ports::FLAG) {
+        let served = harness_case::control::host_ports::relay().map(|()| exit::Ending::Valid);
         return exit::conclude(served.map_err(|it| Failure::SetUp(it.to_string())));
     }
     if let [_, flag, job] = &words[..]

@@ -19,7 +19,7 @@ use tribunal::{
 fn main() -> ExitCode {
     if std::env::args()
         .nth(1)
-        .is_some_and(|it| harness_case::cli::invocation::parser().find_subcommand(it).is_some())
+        .is_some_and(|it| harness_commands::cli::invocation::parser().find_subcommand(it).is_some())
     {
         let is_careless = std::env::args().any(|it| it.ends_with(CARELESS));
         return if is_careless { careless_test().main() } else { example::main() };

@@ -5,11 +5,11 @@
 
 use super::{TestCase, last_value, stands_for};
 use crate::backends::Grants;
+use crate::control::UP_COMMAND;
 use harness_config::exit::Failure;
 use harness_config::system_file::excerpt_of_key;
 use harness_config::terminal::screen::harmless_sentence;
 use harness_config::terminal::shell;
-use harness_control::UP_COMMAND;
 use nemesis::catalogue::Entry;
 use nemesis::scenario::Scenario;
 use std::path::Path;

@@ -11,7 +11,7 @@
 #![warn(clippy::print_stdout, clippy::print_stderr)]
 
 pub mod backends;
-pub mod cli;
+pub mod control;
 mod disks;
 mod draft;
 pub mod gate;

@@ -1,11 +1,11 @@
 //! The case of a stored run, and the command that repeats it.
 
 use super::{CaseDraft, TestCase};
+use crate::control::UP_COMMAND;
 use harness_config::exit::Failure;
 use harness_config::system_file::SystemUnderTest;
 use harness_config::terminal::screen::harmless_sentence;
 use harness_config::{CaseSpec, PartialSpec};
-use harness_control::UP_COMMAND;
 use harness_store::RunRecord;
 use serde::Deserialize;
 use targets_core::environment::Capabilities;

@@ -5,9 +5,9 @@
 //!   DIR/[history/]G-single-item-1.svg     as a ladder; or all of them in anomalies.dot
 //! ```
 
+use crate::args::{CheckArgs, PlotFormat};
 use checkers_core::verdict::{AnomalyEvidence, Evidence, Verdict};
 use checkers_transactions::explain;
-use harness_case::cli::check::{CheckArgs, PlotFormat};
 use harness_config::exit::Failure;
 use std::path::Path;
 

@@ -1,8 +1,8 @@
 //! Gives a history's functions the names of its model: by the user's flags, and by usual synonyms.
 
 use super::model::Model;
+use crate::args::functions::FunctionArgs;
 use checkers_core::history::{Event, EventType, History, Process};
-use harness_case::cli::functions::FunctionArgs;
 use harness_config::terminal::screen::harmless;
 use harness_run::verdict::judge::Question;
 

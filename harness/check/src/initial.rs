@@ -3,10 +3,10 @@
 use super::initial_flag::{adding_function, declared};
 use super::reinterpret::set_result;
 use super::task::Request;
+use crate::args::{CheckArgs, NilReadName};
 use checkers::invariants::Invariant;
 use checkers_core::history::pairing::Operation;
 use checkers_core::history::{Datum, Event, EventType, History, NilAnswer, Process, Value};
-use harness_case::cli::check::{CheckArgs, NilReadName};
 use harness_config::exit::Failure;
 use serde_json::Value as Json;
 use std::collections::BTreeSet;

@@ -1,7 +1,7 @@
 //! Reads and validates the value of `--initial` for an invariant.
 
+use crate::args::CheckArgs;
 use checkers::invariants::Invariant;
-use harness_case::cli::check::CheckArgs;
 use harness_config::exit::Failure;
 use serde_json::Value as Json;
 

@@ -2,11 +2,11 @@
 
 use super::fields::is_transaction;
 use super::model::Model;
+use crate::args::CheckArgs;
 use checkers::invariants::Invariant;
 use checkers_core::history::import::Format;
 use checkers_core::history::{EventType, History};
 use checkers_linearizable::Object;
-use harness_case::cli::check::CheckArgs;
 use harness_run::verdict::judge::Question;
 
 /// What is said of a history whose keys stood in its values.

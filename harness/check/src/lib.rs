@@ -14,6 +14,7 @@
 #![warn(clippy::print_stdout, clippy::print_stderr)]
 
 mod answer;
+pub mod args;
 mod conventions;
 mod drawings;
 mod fields;
@@ -45,11 +46,11 @@ mod workloads;
 
 pub use question::known_models;
 
+use crate::args::CheckArgs;
 use answer::Answer;
 use checkers_core::history::History;
 use checkers_core::verdict::Judgement;
 use checkers_linearizable::Semantics;
-use harness_case::cli::check::CheckArgs;
 
 use harness_config::exit::{Ending, Failure};
 use harness_config::terminal::output::tell;

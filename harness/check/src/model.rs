@@ -2,9 +2,9 @@
 //! program. The flags are validated here, before any input is read.
 
 use super::{question, unused};
+use crate::args::CheckArgs;
 use checkers::invariants::{DeliveryClaim, Invariant};
 use checkers_linearizable::{Object, Semantics};
-use harness_case::cli::check::CheckArgs;
 use harness_config::claim;
 use harness_config::exit::Failure;
 use harness_run::verdict::judge::{Promise, Question};

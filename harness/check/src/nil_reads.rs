@@ -4,13 +4,13 @@
 //! nil from nothing: `"value":null` found nil. Whoever gets a `valid` by the lenient reading is told
 //! what the strict one says.
 
+use crate::args::CheckArgs;
 use checkers::invariants::Invariant;
 use checkers_core::history::{Datum, Event, EventType, History, NilAnswer, Symbols, Value};
 use checkers_core::stats::Stats;
 use checkers_core::verdict::Verdict;
 use checkers_linearizable::semantics::NilRead;
 use checkers_linearizable::{Object, Semantics};
-use harness_case::cli::check::CheckArgs;
 use harness_run::verdict::judge::{ObjectQuestion, Promise, Spend, judge_object};
 use std::time::Duration;
 

@@ -17,8 +17,8 @@ use super::{
 use checkers_core::history::import::Format;
 use checkers_core::history::jsonl::Reading;
 
+use crate::args::functions::EventOrder;
 use checkers_core::verdict::Verdict;
-use harness_case::cli::functions::EventOrder;
 use harness_config::exit::Failure;
 use harness_run::verdict::judge::Question;
 use harness_store::history_file::Loaded;

@@ -3,9 +3,9 @@
 use super::answer::{Answer, KeyOrder};
 use checkers_core::history::{History, Value, pairing};
 
+use crate::args::CheckArgs;
 use checkers_core::verdict::{Evidence, Verdict};
 use checkers_linearizable::order::Linearization;
-use harness_case::cli::check::CheckArgs;
 use harness_config::exit::Failure;
 use harness_config::terminal::output::say_json;
 use harness_config::terminal::remedies;

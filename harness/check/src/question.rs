@@ -1,6 +1,9 @@
 //! From flags to what is asked of a history.
 
 use super::initial_flag;
+use crate::args::{
+    CheckArgs, ElleArgs, FailedCasName, FormatName, NilReadName, OpenName, SemanticsName,
+};
 use checkers::consistency::Consistency;
 use checkers::invariants::{self, Invariant};
 use checkers_core::history::import::{Format, ImportOptions};
@@ -9,9 +12,6 @@ use checkers_linearizable::semantics::{FailedCas, NilRead, Open};
 use checkers_linearizable::{Object, Semantics};
 use checkers_transactions::lattice::{Anomalies, Anomaly, Model, Models};
 use checkers_transactions::{Kind, Options, Sources, can_refute};
-use harness_case::cli::check::{
-    CheckArgs, ElleArgs, FailedCasName, FormatName, NilReadName, OpenName, SemanticsName,
-};
 use harness_config::exit::Failure;
 use harness_config::terminal::suggest;
 use harness_run::verdict::judge::{ObjectQuestion, Promise, Question, Spend, TxnQuestion};

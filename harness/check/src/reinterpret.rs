@@ -2,6 +2,7 @@
 
 use super::model::Model;
 use super::task::{Request, Task};
+use crate::args::NilReadName;
 use checkers_core::history::assumptions::MEMBERSHIP_UPDATES;
 use checkers_core::history::import::reports_absence;
 use checkers_core::history::pairing::Operation;
@@ -9,7 +10,6 @@ use checkers_core::history::{Datum, EventType, History, NilAnswer, Symbol, Value
 use checkers_core::ranges::SCAN;
 use checkers_core::words::{is_control, quoted};
 use checkers_linearizable::Object;
-use harness_case::cli::check::NilReadName;
 use harness_config::exit::Failure;
 use rustc_hash::FxHashSet;
 use std::collections::BTreeSet;

@@ -2,12 +2,12 @@
 
 use super::model::Model;
 use super::question;
+use crate::args::CheckArgs;
+use crate::args::functions::EventOrder;
 use checkers::invariants::Invariant;
 use checkers_core::history::fields::FieldPolicy;
 use checkers_core::history::import::Format;
 use checkers_linearizable::Object;
-use harness_case::cli::check::CheckArgs;
-use harness_case::cli::functions::EventOrder;
 use harness_config::exit::Failure;
 use harness_config::terminal::shell;
 use harness_run::verdict::judge::Spend;

@@ -1,9 +1,9 @@
 //! Options that the question does not use: refused, with what does use them.
 
 use super::initial_flag;
+use crate::args::{CheckArgs, ElleArgs};
 use checkers::invariants::Invariant;
 use checkers_transactions::Kind;
-use harness_case::cli::check::{CheckArgs, ElleArgs};
 use harness_config::exit::Failure;
 use harness_run::verdict::judge::Question;
 

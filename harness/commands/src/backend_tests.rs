@@ -3,8 +3,8 @@
 mod toy;
 
 use super::dispatch;
+use crate::cli::invocation::{Invocation, parser};
 use harness_case::backends::{TEST_BACKEND, supporting};
-use harness_case::cli::invocation::{Invocation, parser};
 use harness_case::{CaseDraft, TestCase, suite};
 use harness_run::trial;
 use harness_store::RunDir;

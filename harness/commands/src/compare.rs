@@ -1,6 +1,6 @@
 //! `tribunal compare`: two stored runs side by side, on the terminal and as a page.
 
-use harness_case::cli::CompareArgs;
+use crate::cli::CompareArgs;
 use harness_check::stored::{self, StoredRun};
 use harness_config::exit::{Ending, Failure};
 use harness_config::terminal::screen::{listing, say};

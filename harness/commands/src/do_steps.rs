@@ -1,10 +1,12 @@
 //! `tribunal do`: passes scenario steps to the `exec` that it runs in, or to a running `up`.
 
-use harness_case::cli::exec::DoFlags;
+use crate::cli::exec::DoFlags;
+use harness_case::control::{
+    Announcement, BodyFailure, Reply, Request, Socket, StepError, VARIABLE,
+};
 use harness_config::exit::{Ending, Failure};
 use harness_config::terminal::output::{say_json, tell};
 use harness_config::terminal::shell;
-use harness_control::{Announcement, BodyFailure, Reply, Request, Socket, StepError, VARIABLE};
 use harness_run::runner::event_loop;
 use std::path::Path;
 

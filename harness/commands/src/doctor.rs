@@ -1,6 +1,6 @@
 //! `tribunal doctor`: what this machine can do, tried out and not guessed, and how to get the rest.
 
-use harness_case::cli::DoctorArgs;
+use crate::cli::DoctorArgs;
 use harness_config::exit::{Ending, Failure};
 use harness_config::terminal::screen::{harmless, listing, say};
 use harness_run::needs::{self, Finding};

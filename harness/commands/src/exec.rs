@@ -3,14 +3,14 @@
 
 use super::hunt::{self, Settings};
 use super::run::run_with;
-use harness_case::cli::exec::{ExecFlags, ExploreFlags, SETTINGS, UpFlags};
-use harness_case::cli::hunt::HuntArgs;
+use crate::cli::exec::{ExecFlags, ExploreFlags, SETTINGS, UpFlags};
+use crate::cli::hunt::HuntArgs;
+use harness_case::control::UP_COMMAND;
 use harness_case::{CaseDraft, settings_of};
 use harness_config::exit::{Ending, Failure, conclude};
 use harness_config::terminal::Progress;
 use harness_config::values::{AttemptMode, StoreArgs};
 use harness_config::{CaseSpec, PartialSpec};
-use harness_control::UP_COMMAND;
 use std::process::ExitCode;
 use std::time::Duration;
 

@@ -1,7 +1,7 @@
 //! `tribunal explain`: adds the deciding moments of a simulated failure to its report.
 
 use super::{replay, report};
-use harness_case::cli::explain::ExplainFlags;
+use crate::cli::explain::ExplainFlags;
 use harness_config::exit::{Ending, Failure};
 use harness_config::system_file::SystemUnderTest;
 use harness_config::terminal::output::{say_json, tell};

@@ -1,6 +1,6 @@
 //! `tribunal export`: a stored run's history, or any other, in the format of another tool.
 
-use harness_case::cli::ExportArgs;
+use crate::cli::ExportArgs;
 use harness_config::exit::{Ending, Failure};
 use harness_config::terminal::output;
 use harness_store::history_file::{self, ReadAs};

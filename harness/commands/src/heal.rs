@@ -4,8 +4,8 @@
 //! which finds them even when the ledger is lost. With `--on`, it asks that environment instead.
 //! `agent` is the watchdog that replays one ledger as soon as its controller is silent.
 
+use crate::cli::{AgentArgs, HealArgs};
 use harness_case::backends::{Selection, all_backends, registry};
-use harness_case::cli::{AgentArgs, HealArgs};
 use harness_config::exit::{Ending, Failure};
 use harness_config::terminal::output::tell;
 use harness_config::terminal::screen::{harmless, harmless_sentence, listing, say};

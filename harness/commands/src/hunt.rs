@@ -1,11 +1,11 @@
 //! `tribunal hunt`: validates the settings, opens the journal, and runs the search.
 
+use crate::cli::exec::ExploreFlags;
+use crate::cli::hunt::HuntArgs;
+use crate::cli::invocation::{Action, Invocation};
 use crate::stored_hunt;
 use checkers_core::reason::Reason;
 use harness_case::backends::Selection;
-use harness_case::cli::exec::ExploreFlags;
-use harness_case::cli::hunt::HuntArgs;
-use harness_case::cli::invocation::{Action, Invocation};
 use harness_case::{CaseDraft, TestCase, random_seed};
 use harness_config::PartialSpec;
 use harness_config::exit::{Ending, Failure};

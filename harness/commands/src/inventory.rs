@@ -1,8 +1,8 @@
 //! `tribunal inventory`: examines hosts, named by themselves or by `on` in a system's file.
 
+use crate::cli::InventoryArgs;
 use harness_case::CaseDraft;
 use harness_case::backends::ssh;
-use harness_case::cli::InventoryArgs;
 use harness_config::exit::{Ending, Failure};
 use targets_core::user_input::read_settings_file;
 

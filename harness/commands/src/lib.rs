@@ -2,6 +2,7 @@
 
 #![warn(clippy::print_stdout, clippy::print_stderr)]
 
+pub mod cli;
 mod compare;
 mod do_steps;
 mod doctor;
@@ -36,7 +37,7 @@ pub use verify::BISECT_ABORT;
 
 pub use run::run_with;
 
-use harness_case::cli::invocation::{self, Action, SchemaFile};
+use crate::cli::invocation::{self, Action, SchemaFile};
 use harness_config::exit::{Ending, Failure, conclude};
 use harness_config::terminal::activity::Activity;
 use harness_config::terminal::screen::say;
@@ -50,7 +51,7 @@ pub fn dispatch(command: Action) -> ExitCode {
         Action::Run(flags) => run::run(*flags),
         Action::Scenario { run, store } => conclude(scenario::scenario(&run, &store.store)),
         Action::Schema { of: SchemaFile::System } => {
-            conclude(print_json(&harness_case::cli::system_schema::schema()))
+            conclude(print_json(&cli::system_schema::schema()))
         }
         Action::Exec(flags) => exec::exec(*flags),
         Action::Up(flags) => exec::up(*flags),

@@ -1,10 +1,10 @@
 //! `tribunal list`: what there is, as a table or as JSON.
 
 use super::print_json;
+use crate::cli::{ListArgs, Listing};
 use checkers::consistency::Consistency;
 use checkers_transactions::lattice::{self, Model};
 use harness_case::backends;
-use harness_case::cli::{ListArgs, Listing};
 use harness_config::exit::{Ending, Failure};
 use harness_config::terminal::screen::{listing, listing_within, say};
 use harness_run::verdict::describe;

@@ -1,6 +1,6 @@
 //! `tribunal manual`: the man pages, made of the command line.
 
-use harness_case::cli::invocation;
+use crate::cli::invocation;
 use harness_config::exit::{Ending, Failure};
 use std::path::Path;
 

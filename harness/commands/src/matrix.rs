@@ -5,9 +5,9 @@
 //! enclosure belongs to a process.
 
 use super::print_json;
+use crate::cli::hunt::MatrixArgs;
 use checkers_core::verdict::Verdict;
 use harness_case::backends::Selection;
-use harness_case::cli::hunt::MatrixArgs;
 use harness_case::{CaseDraft, TestCase};
 use harness_config::PartialSpec;
 use harness_config::exit::{Ending, Failure};

@@ -1,7 +1,7 @@
 //! `tribunal member`: one node of a bundled target, in a cluster that somebody sets up by hand: in
 //! a compose file, for example.
 
-use harness_case::cli::MemberArgs;
+use crate::cli::MemberArgs;
 use harness_case::{CaseDraft, TestCase};
 use harness_config::exit::{Ending, Failure};
 use harness_config::system_file::SystemUnderTest;

@@ -3,8 +3,8 @@
 mod coherence;
 
 use super::suite::{self, artefacts};
+use crate::cli::MergeArgs;
 use crate::stored_hunt;
-use harness_case::cli::MergeArgs;
 use harness_config::exit::{Ending, Failure};
 use harness_config::shard::Shard;
 use harness_config::terminal::output::say;

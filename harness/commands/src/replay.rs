@@ -4,10 +4,10 @@
 //! processes only the schedule of operations and faults is the same; how they interleave is up to
 //! the machine.
 
+use crate::cli::ReplayArgs;
 use checkers_core::service::Record as _;
 use harness_case::TestCase;
 use harness_case::backends::Selection;
-use harness_case::cli::ReplayArgs;
 
 use harness_config::PartialSpec;
 use harness_config::exit::{Ending, Failure, conclude};

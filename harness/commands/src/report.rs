@@ -1,9 +1,9 @@
 //! `tribunal report`: a stored run's page, made again from its history; or the page of any history.
 
+use crate::cli::ReportArgs;
+use crate::cli::invocation::{Action, Invocation};
 use checkers_core::history::trace::Trace;
 use checkers_core::reason::Reason;
-use harness_case::cli::ReportArgs;
-use harness_case::cli::invocation::{Action, Invocation};
 use harness_check::Checked;
 use harness_check::stored::{self, StoredRun};
 use harness_config::exit::{Ending, Failure};

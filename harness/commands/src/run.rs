@@ -4,13 +4,13 @@
 //! found first.
 
 use super::{dry_run, run_all};
+use crate::cli::invocation::RunFlags;
 use harness_case::backends::docker::antithesis::Project;
-use harness_case::cli::invocation::RunFlags;
+use harness_case::control::UP_COMMAND;
+use harness_case::control::supervisor::Supervisor;
 use harness_case::{CaseDraft, TestCase};
 use harness_config::CaseSpec;
 use harness_config::exit::{Failure, conclude};
-use harness_control::UP_COMMAND;
-use harness_control::supervisor::Supervisor;
 use harness_run::runner::interrupt::Interrupts;
 use harness_run::{needs, trial};
 use harness_store::RunDir;

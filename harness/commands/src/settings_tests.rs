@@ -1,7 +1,7 @@
 //! Every setting, in every mode, reaches the cases or is reported.
 
 use super::hunt::Settings;
-use harness_case::cli::invocation::{Action, Invocation};
+use crate::cli::invocation::{Action, Invocation};
 use harness_case::{CaseDraft, TestCase};
 use harness_config::exit::Failure;
 use harness_config::{CaseSpec, PartialSpec};

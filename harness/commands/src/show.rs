@@ -2,7 +2,7 @@
 //! checkers, and then among stored runs.
 
 use super::print_json;
-use harness_case::cli::ShowArgs;
+use crate::cli::ShowArgs;
 use harness_check::stored::{self, StoredRun};
 use harness_config::exit::{Ending, Failure};
 use harness_config::terminal::screen::{self, say};

@@ -4,9 +4,9 @@
 
 use super::hunt::default_time;
 use super::replay;
+use crate::cli::ShrinkArgs;
 use harness_case::TestCase;
 use harness_case::backends::Selection;
-use harness_case::cli::ShrinkArgs;
 use harness_config::exit::{Ending, Failure};
 use harness_config::system_file::SystemUnderTest;
 use harness_config::terminal::output::tell;

@@ -1,7 +1,7 @@
 //! `tribunal verify`: loads findings, repeats each, and says whether it is fixed.
 
 use super::hunt::{own_faults, read_known};
-use harness_case::cli::verify::VerifyFlags;
+use crate::cli::verify::VerifyFlags;
 use harness_case::{CaseDraft, TestCase};
 use harness_config::PartialSpec;
 use harness_config::exit::{Ending, Failure, conclude};

@@ -159,7 +159,7 @@ pub fn load(path: &Path) -> Result<SystemConfig, Failure> {
     Ok(config)
 }
 
-/// `nodes`, if it is a list. The released type of `[system]` keeps only its first value.
+/// `nodes`, if it is a list. `[system]` keeps only its first value.
 fn listed_node_counts(text: &str) -> Option<Vec<u8>> {
     let file: serde_json::Value = toml::from_str(text).ok()?;
     serde_json::from_value(file["system"]["nodes"].clone()).ok()

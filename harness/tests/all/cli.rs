@@ -284,7 +284,7 @@ fn an_output_that_cannot_be_written_is_an_error_and_a_closed_one_is_none() {
 
 /// The values that a command line gives to the arguments of its command.
 fn parsed(line: &str) -> Vec<(String, Vec<std::ffi::OsString>)> {
-    let matches = harness_case::cli::invocation::parser().try_get_matches_from(line.split(' '));
+    let matches = harness_commands::cli::invocation::parser().try_get_matches_from(line.split(' '));
     let matches = matches.unwrap_or_else(|error| panic!("{line}: {error}"));
     let (_, flags) = matches.subcommand().expect("there is a command");
     let values = |id: &str| -> Vec<std::ffi::OsString> {

@@ -81,7 +81,7 @@ fn json_output(arguments: &[&str]) -> Value {
 }
 
 fn flag_of_run(name: &str) -> Option<Arg> {
-    let parser = harness_case::cli::invocation::parser();
+    let parser = harness_commands::cli::invocation::parser();
     let run = parser.find_subcommand("run")?;
     run.get_arguments().find(|flag| flag.get_long() == Some(name)).cloned()
 }
@@ -206,7 +206,7 @@ fn the_reference_and_the_help_have_exactly_the_exit_codes() {
         rows_under(&page, "code").iter().map(|row| row.cells[0].to_owned()).collect();
     assert_same("reference/exit-codes.md", &documented, &actual);
 
-    let help = harness_case::cli::invocation::parser()
+    let help = harness_commands::cli::invocation::parser()
         .get_after_help()
         .expect("the help lists them")
         .to_string();
@@ -216,7 +216,7 @@ fn the_reference_and_the_help_have_exactly_the_exit_codes() {
 
 #[test]
 fn the_reference_has_exactly_the_visible_commands() {
-    let parser = harness_case::cli::invocation::parser();
+    let parser = harness_commands::cli::invocation::parser();
     let visible = parser.get_subcommands().filter(|command| !command.is_hide_set());
     let actual: BTreeSet<String> = visible.map(Command::get_name).map(str::to_owned).collect();
 
@@ -296,7 +296,8 @@ fn each_jepsen_alias_parses_as_its_flag() {
         for command in spans(row.cells[2]) {
             let parse = |flag: &str| {
                 let words = ["tribunal", command, "argument", flag, value];
-                let matches = harness_case::cli::invocation::parser().try_get_matches_from(words);
+                let matches =
+                    harness_commands::cli::invocation::parser().try_get_matches_from(words);
                 matches.unwrap_or_else(|error| panic!("{}: {error}", words.join(" ")))
             };
             assert_eq!(parse(alias), parse(row.cells[1].trim_matches('`')), "{command} {example}");

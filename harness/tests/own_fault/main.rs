@@ -16,7 +16,7 @@ fn main() -> ExitCode {
     // Nodes and the runs of a hunt are this program too, and get a subcommand.
     if std::env::args()
         .nth(1)
-        .is_some_and(|it| harness_case::cli::invocation::parser().find_subcommand(it).is_some())
+        .is_some_and(|it| harness_commands::cli::invocation::parser().find_subcommand(it).is_some())
     {
         return tribunal::main_with(&[]);
     }

@@ -183,7 +183,7 @@ fn commands_on_pages_are_accepted() {
         for (number, command) in commands(&text.replace("$RANDOM", "1")) {
             seen += 1;
             if let Err(error) =
-                harness_case::cli::invocation::parser().try_get_matches_from(&command)
+                harness_commands::cli::invocation::parser().try_get_matches_from(&command)
                 && error.use_stderr()
             {
                 let why = error.to_string();

@@ -4,11 +4,11 @@
 //! test, and the guardian, which waits for it.
 
 use super::{Backend, Launch, Preparation, Site};
+use crate::control::{UP_COMMAND, host_ports};
 use harness_config::exit::{Ending, Failure, conclude};
 use harness_config::terminal::screen::{listing, say};
 use harness_config::terminal::shell;
 use harness_config::values::Fabric;
-use harness_control::{UP_COMMAND, host_ports};
 use harness_store::RunDir;
 use nemesis::fault::Need;
 use nemesis::ledger::{self, Mode};

@@ -8,7 +8,7 @@ use std::any::TypeId;
 use std::ffi::OsStr;
 
 /// Lets the command's `--on` take every backend, whether its field is a [`Selection`] or a string.
-pub(crate) fn with_all_backends(command: clap::Command) -> clap::Command {
+pub fn with_all_backends(command: clap::Command) -> clap::Command {
     let command = command.mut_args(with_argument_forms);
     command.mut_args(|flag| match flag.get_id() == "on" {
         true if flag.get_value_parser().type_id() == TypeId::of::<String>() => {

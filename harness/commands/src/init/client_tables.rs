@@ -1,6 +1,6 @@
 //! The `[client]` that `tribunal init` writes for a store or a queue without a built-in client.
 
-use harness_case::cli::InitClient;
+use crate::cli::InitClient;
 
 /// A broker with competing consumers delivers again, and out of order, by design.
 pub(super) const QUEUE_CLAIM: &str = "

@@ -6,7 +6,7 @@ mod compose;
 mod like;
 mod service;
 
-use harness_case::cli::InitArgs;
+use crate::cli::InitArgs;
 use harness_config::exit::{Ending, Failure};
 use harness_config::terminal::screen::{listing, say};
 use harness_config::terminal::shell;

@@ -1,6 +1,6 @@
 //! The system file that `tribunal init` writes for a service.
 
-use harness_case::cli::{InitArgs, InitClient};
+use crate::cli::{InitArgs, InitClient};
 
 pub(super) const DEFAULT_PORT: &str = "8080";
 pub(super) const REDIS: &str = "redis-cli -h {ip} lrange orders 0 -1";

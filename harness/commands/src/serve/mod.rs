@@ -10,8 +10,8 @@
 mod answer;
 mod request;
 
+use crate::cli::ServeArgs;
 use answer::Answer;
-use harness_case::cli::ServeArgs;
 use harness_config::exit::{Ending, Failure};
 use harness_config::terminal::screen::say;
 use harness_run::runner::interrupt::Interrupts;

@@ -3,8 +3,8 @@
 
 use super::selection::{Selection, mark_as_not_run};
 use super::{artefacts, facts_of, print_result};
+use crate::cli::SuiteArgs;
 use crate::stored_hunt;
-use harness_case::cli::SuiteArgs;
 use harness_config::exit::Failure;
 use harness_config::terminal::screen::harmless_sentence;
 use harness_store::{RunDir, origin};

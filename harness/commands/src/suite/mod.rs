@@ -17,8 +17,8 @@ mod journal;
 mod selection;
 mod verify;
 
+use crate::cli::SuiteArgs;
 use harness_case::CaseDraft;
-use harness_case::cli::SuiteArgs;
 use harness_case::suite::Test;
 use harness_config::exit::{Ending, Failure};
 use harness_config::terminal::activity::Activity;

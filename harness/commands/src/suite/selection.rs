@@ -1,8 +1,8 @@
 //! Which tests a suite is asked for: all of the file, a filter's, a shard's, or those that failed.
 
 use super::artefacts;
+use crate::cli::SuiteArgs;
 use harness_case::CaseDraft;
-use harness_case::cli::SuiteArgs;
 use harness_case::suite::filter::Filter;
 use harness_case::suite::{self, Test};
 use harness_config::exit::Failure;

@@ -1,9 +1,9 @@
 //! A test that verifies findings.
 
 use super::attempt::{Attempt, LOG, without_verdict};
+use crate::cli::invocation::{Action, Invocation};
 use crate::verify::{self, DIRECTORY, RESULTS};
 use harness_case::CaseDraft;
-use harness_case::cli::invocation::{Action, Invocation};
 use harness_case::suite::Test;
 use harness_config::exit::{Ending, Failure};
 use harness_config::terminal::shell;

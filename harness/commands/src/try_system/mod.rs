@@ -6,8 +6,8 @@ mod findings;
 mod queries;
 mod talk;
 
+use crate::cli::TryArgs;
 use harness_case::backends::{Nodes, Selection, Site};
-use harness_case::cli::TryArgs;
 use harness_case::{CaseDraft, TestCase, settings_of};
 use harness_config::PartialSpec;
 use harness_config::exit::{Ending, Failure, conclude};

@@ -4,7 +4,7 @@ use super::test_command::FAILED_ITS_TEST;
 use checkers_core::service::exploration::{TestEnd, TestOutcome};
 use checkers_core::service::test_command::CommandEnd;
 use checkers_core::words::quoted;
-use harness_control::BodyFailure;
+use harness_case::control::BodyFailure;
 use targets_core::connections::{Call, REQUEST_TIMES_MAX};
 use targets_core::links::Endpoint;
 use targets_core::secrets::mask;

@@ -1,4 +1,4 @@
-//! The main phase of `tribunal exec`: serves the [control socket](harness_control) until the
+//! The main phase of `tribunal exec`: serves the [control socket](harness_case::control) until the
 //! command has ended. It runs in the clients' network.
 
 use super::driver::RunClock;
@@ -10,11 +10,11 @@ use checkers_core::service::test_command::{CommandEnd, NamedTest, TestRun};
 use futures_util::stream::{FuturesUnordered, StreamExt};
 use harness_case::TestCase;
 use harness_case::backends::Site;
-use harness_config::terminal::screen::harmless_sentence;
-use harness_control::supervisor::Supervisor;
-use harness_control::{
+use harness_case::control::supervisor::Supervisor;
+use harness_case::control::{
     Announcement, Connection, Node, Reply, Request, Socket, StepError, UP_COMMAND,
 };
+use harness_config::terminal::screen::harmless_sentence;
 use harness_store::RunDir;
 use nemesis::engine::ClusterStatus;
 use nemesis::scenario::{Roster, Scenario};

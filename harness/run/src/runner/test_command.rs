@@ -3,7 +3,9 @@
 
 use super::test_turns::TestTurns;
 use checkers_core::service::test_command::CommandEnd;
-use harness_control::{Announcement, BodyFailure, BodyOrder, CommandOrder, Connection, Reply};
+use harness_case::control::{
+    Announcement, BodyFailure, BodyOrder, CommandOrder, Connection, Reply,
+};
 use std::cell::RefCell;
 use std::collections::BTreeSet;
 use std::io;

@@ -78,7 +78,7 @@ fn sabotaged_cases(sabotage: Sabotage, seed: u64, flags: &str) -> Vec<TestCase> 
 }
 
 fn record(case: &TestCase, recorder: Recorder) -> History {
-    let mut silent = Progress::new(harness_case::cli::Progress::None);
+    let mut silent = Progress::new(harness_commands::cli::Progress::None);
     play(case, recorder, None, &|| false, &mut silent).unwrap().recorded.history
 }
 

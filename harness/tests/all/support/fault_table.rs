@@ -6,7 +6,7 @@ use serde_json::Value;
 /// One row per fault of `tribunal list faults --json`, and one column per environment. That list
 /// gives what an environment supports at best, so the table is the same on every machine.
 pub(crate) fn render(listing: &Value) -> String {
-    let parser = harness_case::cli::invocation::parser();
+    let parser = harness_commands::cli::invocation::parser();
     let mut flags = parser.find_subcommand("run").expect("a command").get_arguments();
     let environments =
         flags.find(|it| it.get_long() == Some("on")).expect("a flag").get_possible_values();

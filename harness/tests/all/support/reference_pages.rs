@@ -101,7 +101,7 @@ fn command_section(command: &Command, run: &Command) -> String {
 }
 
 pub(crate) fn commands() -> String {
-    let mut parser = harness_case::cli::invocation::parser();
+    let mut parser = harness_commands::cli::invocation::parser();
     parser.build();
     let run = parser.find_subcommand("run").expect("a command");
     let visible = parser.get_subcommands().filter(|it| !it.is_hide_set());

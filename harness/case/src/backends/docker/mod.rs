@@ -22,6 +22,7 @@ mod tree;
 mod variables;
 
 use super::{Backend, Launch, LeftOver, Preparation, Site};
+use crate::control::supervisor::Supervisor;
 use harness_config::CaseSpec;
 use harness_config::exit::{Ending, Failure, conclude};
 use harness_config::system_file::SystemUnderTest;
@@ -29,7 +30,6 @@ use harness_config::terminal::activity::Activity;
 use harness_config::terminal::output::tell;
 use harness_config::terminal::screen::{harmless, listing, say};
 use harness_config::terminal::shell;
-use harness_control::supervisor::Supervisor;
 use harness_store::RunDir;
 use nemesis::ledger::Mode;
 use nemesis::sweep;

@@ -8,8 +8,8 @@ mod source;
 mod tests;
 
 use super::{answered, compose};
-use harness_case::cli::InitArgs;
-use harness_case::cli::InitClient;
+use crate::cli::InitArgs;
+use crate::cli::InitClient;
 use harness_config::exit::Failure;
 use harness_config::terminal::screen::{harmless_sentence, say};
 use serde_json::Value;

@@ -1,8 +1,8 @@
 //! What its image and its ports say about a Compose service.
 
+use crate::cli::InitClient;
 use crate::init::service::REDIS;
 use harness_case::backends::docker::compose_file::ComposeService;
-use harness_case::cli::InitClient;
 
 /// Software that an application calls.
 #[derive(Debug, PartialEq, Eq)]

@@ -1,9 +1,9 @@
 //! Guesses which services of a Compose project get requests and faults. Pure.
 
 use super::images::{BACKENDS, Kind, kind_of, words};
+use crate::cli::InitArgs;
+use crate::cli::InitClient;
 use harness_case::backends::docker::compose_file::ComposeService;
-use harness_case::cli::InitArgs;
-use harness_case::cli::InitClient;
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
 use targets_core::user_input::unknown_name;

@@ -2,8 +2,8 @@
 //! the name of a variable, and never copied. Pure.
 
 use super::images::Backend;
+use crate::cli::InitClient;
 use harness_case::backends::docker::compose_file::ComposeService;
-use harness_case::cli::InitClient;
 use std::collections::BTreeSet;
 
 #[derive(Debug)]

@@ -12,9 +12,9 @@ mod login;
 mod tests;
 
 use super::service::{DEFAULT_PORT, quoted, test_tables};
+use crate::cli::InitArgs;
+use crate::cli::InitClient;
 use harness_case::backends::docker::compose_file::{self, ComposeService};
-use harness_case::cli::InitArgs;
-use harness_case::cli::InitClient;
 use harness_config::exit::Failure;
 use harness_config::terminal::screen::{harmless, say};
 use images::{Backend, Kind, kind_of};

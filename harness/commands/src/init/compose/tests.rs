@@ -1,8 +1,8 @@
 //! The system files that are written for typical projects, without calling Compose.
 
 use super::describe;
+use crate::cli::invocation::{Action, Invocation};
 use harness_case::backends::docker::compose_file::ComposeService;
-use harness_case::cli::invocation::{Action, Invocation};
 use std::path::Path;
 use targets_system_file::SystemFile;
 

@@ -5,14 +5,14 @@ use super::explain::ExplainFlags;
 
 use super::verify::VerifyFlags;
 
-use crate::backends::on::with_all_backends;
-use crate::cli::check::CheckArgs;
 use crate::cli::hunt::{HuntArgs, MatrixArgs};
 use crate::cli::{
     AgentArgs, CompareArgs, DoctorArgs, ExportArgs, HealArgs, InitArgs, InventoryArgs, ListArgs,
     MemberArgs, MergeArgs, ReplayArgs, ReportArgs, ServeArgs, ShowArgs, ShrinkArgs, StoreArgs,
     SuiteArgs, TryArgs, examples,
 };
+use harness_case::backends::on::with_all_backends;
+use harness_check::args::CheckArgs;
 
 use clap::{Args, CommandFactory, FromArgMatches, Parser, Subcommand, ValueEnum};
 use harness_config::terminal::Progress;

@@ -9,9 +9,6 @@
 //! own, so that it can end the command after `kill -9` of the controller, and can run on the host
 //! while the controller is in a container.
 
-#![allow(missing_docs, reason = "for items that are not public API")]
-#![warn(clippy::print_stdout, clippy::print_stderr)]
-
 mod descendants;
 mod forwarding;
 mod holding;

@@ -1,10 +1,11 @@
 //! The command line: flags and their meaning. What they ask for is validated by the commands.
 
-pub mod check;
+#![allow(missing_docs, reason = "clap would show a comment as help")]
+
 pub(crate) mod examples;
 pub mod exec;
 pub mod explain;
-pub mod functions;
+
 pub mod hunt;
 
 pub mod invocation;
@@ -15,8 +16,8 @@ pub mod verify;
 pub use harness_config::terminal::Progress;
 pub use harness_config::values::{Fabric, StopOn, StoreArgs};
 
-use crate::backends::Selection;
 use clap::{Args, ValueEnum};
+use harness_case::backends::Selection;
 use harness_config::shard::Shard;
 use harness_config::values::duration;
 use harness_store::export::Format;

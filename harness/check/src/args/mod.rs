@@ -1,14 +1,27 @@
 //! The command line of `tribunal check`.
 
-use crate::cli::examples;
+pub mod functions;
+
 use clap::{Args, ValueEnum};
 use harness_config::values::{StoreArgs, duration};
 use std::path::PathBuf;
 use std::time::Duration;
 
+const EXAMPLES: &str = r#"Examples:
+  # Check a Jepsen register history for linearizability
+  tribunal check history.edn --model cas-register
+  # Check transactions for serializability
+  tribunal check history.edn --model list-append --consistency serializable
+  # Check the latest stored run, and print the full counterexample
+  tribunal check latest --explain
+
+The simplest history has one operation per line, with its start and end times:
+  {"process": 0, "f": "write", "value": 1, "start": 10, "end": 20}
+  {"process": 1, "f": "read", "value": 1, "start": 15, "end": 30}"#;
+
 /// `tribunal check`.
 #[derive(Clone, Debug, Args)]
-#[command(after_help = examples::CHECK)]
+#[command(after_help = EXAMPLES)]
 pub struct CheckArgs {
     /// History files (JSON lines, EDN, JSON or logs, optionally gzip or zstd), Jepsen or Maelstrom
     /// store directories, or stored runs (a name, a path, "latest"); - for standard input
@@ -80,7 +93,7 @@ pub struct CheckArgs {
     #[arg(long)]
     pub json: bool,
     #[command(flatten)]
-    pub functions: super::functions::FunctionArgs,
+    pub functions: functions::FunctionArgs,
 }
 
 /// What is asked of transactions and of the invariants of workloads, under elle-cli's names.

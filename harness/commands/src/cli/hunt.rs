@@ -1,8 +1,8 @@
 //! The command line of `tribunal hunt` and `tribunal matrix`.
 
-use crate::backends::Selection;
 use crate::cli::examples;
 use clap::{Arg, ArgAction, ArgMatches, Args, Command, FromArgMatches};
+use harness_case::backends::Selection;
 use harness_config::PartialSpec;
 use harness_config::shard::Shard;
 use harness_config::terminal::Progress;

@@ -9,18 +9,6 @@ Examples:
   # Use Jepsen's flag names
   tribunal run raft --nemesis partition --concurrency 10 --time-limit 60s";
 
-pub(crate) const CHECK: &str = r#"Examples:
-  # Check a Jepsen register history for linearizability
-  tribunal check history.edn --model cas-register
-  # Check transactions for serializability
-  tribunal check history.edn --model list-append --consistency serializable
-  # Check the latest stored run, and print the full counterexample
-  tribunal check latest --explain
-
-The simplest history has one operation per line, with its start and end times:
-  {"process": 0, "f": "write", "value": 1, "start": 10, "end": 20}
-  {"process": 1, "f": "read", "value": 1, "start": 15, "end": 30}"#;
-
 pub(crate) const HUNT: &str = "\
 Examples:
   # Hunt on real nodes of the system in ./tribunal.toml
