@@ -126,7 +126,7 @@ fn every_exit_of_a_leaving_node_is_reported() {
     for death in [Death::with_code(1), Death::by_signal(11)] {
         assert_eq!(
             run("remove-member n1", 0..2, Some(&death)).1,
-            "(outside the cluster) Died Installed Healed"
+            "(outside the cluster) Died Installed (ReadyAgain) Healed"
         );
     }
 }

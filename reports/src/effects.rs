@@ -2,7 +2,7 @@
 
 use crate::happenings::{Effect, Fault};
 pub(crate) use checkers_core::history::fault_action::FaultKind as Kind;
-use checkers_core::history::model::format_1::fault_text;
+use checkers_core::history::format_1::fault_text;
 
 pub(crate) const STANDARD_KINDS: [Kind; 7] = [
     Kind::Partition,

@@ -3,7 +3,7 @@
 use crate::text;
 use checkers_core::history::History;
 use checkers_core::history::fault_action::FaultAction;
-use checkers_core::history::model::format_1::fault_text;
+use checkers_core::history::format_1::fault_text;
 use checkers_core::history::model::{ClockJump, FaultSpan};
 use checkers_core::history::notes::Phase;
 use checkers_core::service::Record;

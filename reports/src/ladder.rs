@@ -14,7 +14,7 @@
 
 use crate::text;
 use askama::Template;
-use checkers_core::history::model::format_1::fault_text;
+use checkers_core::history::format_1::fault_text;
 use checkers_core::verdict::{AnomalyEvidence, EvidenceEdge, EvidenceOp, FoundAnomaly};
 use checkers_transactions::explain::{op_name, plain};
 use std::fmt::Write as _;

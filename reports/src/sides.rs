@@ -10,7 +10,7 @@
 use crate::happenings::{Effect, Fault, Happenings};
 use crate::operations::{Operation, Operations, Outcome};
 use crate::text;
-use checkers_core::history::model::format_1::fault_text;
+use checkers_core::history::format_1::fault_text;
 use checkers_core::history::{Symbol, Value};
 use rustc_hash::FxHashMap;
 

@@ -379,7 +379,7 @@ impl goldenscript::Runner for Trial {
                 time_ms()?,
                 &Note::Died {
                     node: text(1),
-                    death: checkers_core::history::model::format_1::parse_death(&text(2)),
+                    death: checkers_core::history::format_1::parse_death(&text(2)),
                 },
             ),
             "phase" => {

@@ -169,7 +169,7 @@ impl From<Lists> for Warnings {
             for text in texts {
                 let coded = codes.iter().find(|coded| coded.text == text);
                 let code = coded.map_or_else(
-                    || checkers_core::history::model::format_1::reason_of_warning(&text),
+                    || checkers_core::history::format_1::reason_of_warning(&text),
                     |coded| coded.code,
                 );
                 statements.push(Statement { kind, code, text });

@@ -65,8 +65,7 @@ impl Signature {
     }
 
     fn is_of_same_kind(&self, other: &Self) -> bool {
-        let exit =
-            |it: &Self| it.exit.as_deref().map(checkers_core::history::model::format_1::parse_exit);
+        let exit = |it: &Self| it.exit.as_deref().map(checkers_core::history::format_1::parse_exit);
         (self.anomaly, &self.role, &self.frames) == (other.anomaly, &other.role, &other.frames)
             && exit(self) == exit(other)
             && self.name == other.name

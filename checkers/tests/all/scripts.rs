@@ -126,7 +126,7 @@ impl goldenscript::Runner for Runner {
             ("died", [node, how]) => {
                 self.note(&Note::Died {
                     node: (*node).to_owned(),
-                    death: checkers_core::history::model::format_1::parse_death(how),
+                    death: checkers_core::history::format_1::parse_death(how),
                 });
                 Ok(String::new())
             }

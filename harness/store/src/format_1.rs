@@ -75,11 +75,7 @@ fn parse_warnings(lines: &str) -> Vec<Statement> {
 }
 
 fn without_code(kind: StatementKind, text: String) -> Statement {
-    Statement {
-        kind,
-        code: checkers_core::history::model::format_1::reason_of_warning(&text),
-        text,
-    }
+    Statement { kind, code: checkers_core::history::format_1::reason_of_warning(&text), text }
 }
 
 #[cfg(test)]

@@ -99,13 +99,22 @@ fn a_command_may_be_called_default() {
 #[test]
 fn each_target_needs_a_turn() {
     let directory = tempfile::tempdir().unwrap();
-    // With this timing, a run of ten seconds has at most two turns.
+    // With this timing, a run of ten seconds would have two turns, so they are shortened.
     let faults = "--faults kill-one@n1,kill-one@n2,kill-one@n3";
     let timing = "--fault-interval 4s --fault-length 4s --rate 20";
     for (command, expected, part) in [
-        (format!("run raft --on sim {faults} {timing} --time 10s"), 2, "did not begin"),
+        (
+            format!("run raft --on sim {faults} {timing} --time 10s --scenario end"),
+            2,
+            "did not begin",
+        ),
+        (format!("run raft --on sim {faults} {timing} --time 10s"), 0, "VALID"),
         (format!("run raft --on sim {faults} {timing} --time 1m"), 0, "VALID"),
-        (format!("hunt raft --on sim --seeds 1 {faults} -- {timing} --time 10s"), 2, "never took"),
+        (
+            format!("hunt raft --on sim --seeds 1 {faults} -- {timing} --time 10s"),
+            0,
+            "3 faults took effect",
+        ),
         (format!("hunt raft --on sim --seeds 1 {faults} -- {timing} --time 1m"), 0, "1 case"),
     ] {
         let (code, text) = tribunal(directory.path(), &words(&command));

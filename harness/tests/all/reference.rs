@@ -93,8 +93,11 @@ fn add_schema_keys(schema: &Value, path: &str, keys: &mut BTreeSet<String>) {
         let full = if path.is_empty() { key.clone() } else { format!("{path}.{key}") };
         if path == "client" && operation_names().contains(&key.as_str()) {
             add_schema_keys(child, "client.OPERATION", keys);
-        } else if full != "leader.client" {
-            // `leader.client` has the keys of `[client]`.
+        } else if full != "leader.client"
+            && !["saves", "needs"].contains(&key.as_str())
+            && full != "client.OPERATION.version"
+        {
+            // `leader.client` has the keys of `[client]`. The others are forms of a value.
             add_schema_keys(child, &full, keys);
         }
         keys.insert(full);

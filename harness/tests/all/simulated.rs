@@ -95,6 +95,7 @@ fn a_run_of_another_version_is_replayed_with_a_warning_and_one_without_words_is_
     assert!(text.contains("0.0.7") && text.contains("may differ"), "{text}");
     let mut json: serde_json::Value = serde_json::from_str(&record).expect("JSON");
     json["arguments"] = serde_json::json!([]);
+    json["case"].take();
     fs::write(&path, json.to_string()).expect("written");
     let (code, text) = tribunal(folder.path(), &["replay", &name]);
     assert_eq!((code, text.contains("earlier version")), (64, true), "{text}");

@@ -12,7 +12,7 @@ const MATCH_ON_MESSAGE: &str = r"(?x)
 /// These turn the words of other programs, or those that older formats stored, into typed facts.
 const READERS: &[&str] = &[
     // Stored formats.
-    "checkers/core/src/history/model/format_1/",
+    "checkers/core/src/history/format_1/",
     "harness/store/src/format_1.rs",
     "reports/src/suite/mod.rs",
     // The errors in histories.
@@ -22,7 +22,6 @@ const READERS: &[&str] = &[
     "checkers/core/src/history/jsonl/read.rs",
     "harness/config/src/toml_error.rs",
     // The errors of servers, Kubernetes and remote shells.
-    "suites/libraries/",
     "targets/clients/src/drivers/",
     "targets/remote/kubernetes/src/probes.rs",
     "targets/remote/ssh/src/bootstrap.rs",

@@ -12,7 +12,6 @@
 //! The two questions are independent. This module has the parts of the file; the keys of `[client]`
 //! belong to the drivers in [`clients`](crate::drivers).
 
-use super::roles::OneOrSeveral;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -68,6 +67,15 @@ pub struct Start {
     /// Programs that have to be installed where its nodes are processes of this machine.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub needs: BTreeMap<String, Need>,
+}
+
+/// The schema of a key that has one value or a list of them.
+#[derive(Debug, JsonSchema)]
+#[serde(untagged)]
+#[schemars(description = "")]
+pub enum OneOrSeveral<T> {
+    One(T),
+    Several(Vec<T>),
 }
 
 fn three() -> u8 {

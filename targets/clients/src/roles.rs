@@ -1,5 +1,6 @@
 //! `[roles.NAME]`: the kinds of processes of a system, and the nodes that follow from them.
 
+use super::description::OneOrSeveral;
 use super::description::{Command, Ready, Start};
 use checkers_core::sorting::SharedSort;
 use schemars::JsonSchema;
@@ -59,15 +60,6 @@ pub struct Role {
     pub restart: Option<String>,
     /// What the step `upgrade` replaces.
     pub upgrade: Option<Upgrade>,
-}
-
-/// The schema of a key that [`one_or_several`] reads.
-#[derive(Debug, JsonSchema)]
-#[serde(untagged)]
-#[schemars(description = "")]
-pub enum OneOrSeveral<T> {
-    One(T),
-    Several(Vec<T>),
 }
 
 pub fn one_or_several<'de, D, T>(deserializer: D) -> Result<Vec<T>, D::Error>

@@ -14,7 +14,7 @@ use targets_clients::roles::one_or_several;
 pub struct Effects {
     /// Exactly-once by default.
     #[serde(deserialize_with = "one_or_several")]
-    #[schemars(with = "targets_clients::roles::OneOrSeveral<Guarantee>")]
+    #[schemars(with = "targets_clients::description::OneOrSeveral<Guarantee>")]
     pub expect: Vec<Guarantee>,
     /// A command that prints one value per line.
     run: Option<Command>,

@@ -5,7 +5,7 @@ use super::rules::{
 };
 use super::{DiskEffect, DiskFault, LoggedPanic, StopsOnSkew};
 use crate::history::fault_action::FaultKind;
-use crate::history::model::format_1;
+use crate::history::format_1;
 use crate::history::model::{Effect, Exit, FaultSpan, ProcessExit, RunModel};
 use crate::history::notes::NOTE_DELAY_NS;
 use crate::history::{EventType, History};

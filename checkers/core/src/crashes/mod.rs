@@ -256,7 +256,8 @@ fn evidence(history: &History, findings: &[Finding]) -> Option<OrderEvidence> {
 #[cfg(test)]
 mod tests {
     use super::{DiskFault, LoggedPanic, Ruling, check};
-    use crate::history::model::{Death, format_1::parse_death};
+    use crate::history::format_1::parse_death;
+    use crate::history::model::Death;
     use crate::history::notes::{FaultNote, FaultStep, Note};
     use crate::service::supervision::Supervised;
     use crate::test_history::Builder;

@@ -14,7 +14,9 @@
 
 use super::fault_action::FaultAction;
 use super::fault_facts::FaultFacts;
-use super::model::{Death, format_1};
+use super::format_1;
+use super::node_facts::Death;
+pub use super::node_facts::NodeStatus;
 use super::{Datum, Event, EventType, History, Process, Symbols, Value};
 use crate::reason::Reason;
 use serde::{Deserialize, Serialize};
@@ -104,19 +106,6 @@ impl FaultNote {
         let by_tree = || serde_json::from_value(serde_json::from_str(text).ok()?).ok();
         serde_json::from_str(text).ok().or_else(by_tree)
     }
-}
-
-/// What became of a node, other than its death.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "kebab-case")]
-pub enum NodeStatus {
-    /// It serves again after it had exited by itself.
-    ReadyAgain,
-    /// Something other than the run has started it.
-    RestartedBySupervisor,
-    /// It is not a member of the cluster. A spare node begins so.
-    LeftCluster,
-    JoinedCluster,
 }
 
 /// An event that is no operation.

@@ -6,8 +6,8 @@ use schemars::generate::SchemaSettings;
 use schemars::transform::RecursiveTransform;
 use schemars::{JsonSchema, Schema};
 use serde_json::{Map, Value, json};
+use targets_clients::description::OneOrSeveral;
 use targets_clients::drivers::{Operation, key_names, operation_names};
-use targets_clients::roles::OneOrSeveral;
 use targets_system_file::SystemFile;
 
 pub fn schema() -> Value {

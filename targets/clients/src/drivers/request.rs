@@ -159,7 +159,7 @@ struct Table {
 }
 
 /// The schema of `then`. Its tables are left open, because a schema of them would be recursive.
-pub type LaterRequests = crate::roles::OneOrSeveral<BTreeMap<String, serde_json::Value>>;
+pub type LaterRequests = crate::description::OneOrSeveral<BTreeMap<String, serde_json::Value>>;
 
 /// Unlike an untagged enum, it keeps the error of a table.
 pub fn one_or_several<'de, D: Deserializer<'de>>(

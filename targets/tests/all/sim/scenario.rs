@@ -280,7 +280,10 @@ fn probe(world: &mut World<Toy>, one: &str, other: &str) -> Result<String, Box<d
 }
 
 fn seen(process: &ProcessSeen) -> String {
-    format!("{process:?}\n")
+    match process {
+        ProcessSeen::Gone(death) => format!("Gone {{ how: \"{death}\" }}\n"),
+        _ => format!("{process:?}\n"),
+    }
 }
 
 fn endpoint(name: &str) -> Result<Endpoint, Box<dyn Error>> {

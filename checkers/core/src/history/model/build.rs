@@ -1,12 +1,12 @@
 //! Builds the model of a run from the notes of its history.
 
-use super::format_1;
 use super::{
     ClockJump, Death, Effect, FaultSpan, Leader, Moment, ProcessExit, Request, RunModel, Undo,
 };
 use crate::history::History;
 use crate::history::fault_action::FaultAction;
 use crate::history::fault_facts::{Delay, FaultFacts};
+use crate::history::format_1;
 use crate::history::notes::{FaultNote, FaultStep, NodeStatus, Note, Phase};
 use crate::history::rename::IGNORED;
 use serde::Deserialize;

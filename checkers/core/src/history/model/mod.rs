@@ -9,13 +9,15 @@
 mod build;
 mod clock;
 mod fault;
-pub mod format_1;
+
 mod process;
 
+pub use super::node_facts::{Death, Exit};
 pub use clock::ClockJump;
 pub use fault::{Effect, FaultSpan, Request, Undo};
-pub use process::{Death, Exit, ProcessExit};
+pub use process::ProcessExit;
 
+use super::format_1;
 use super::notes::Phase;
 use super::{History, Process};
 pub use build::{EVERY_NODE_NOTE, LOG_GAP_NOTE, LOG_MATCH_NOTE, victims};

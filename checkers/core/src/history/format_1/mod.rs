@@ -3,8 +3,7 @@
 
 pub mod fault_text;
 
-use super::{Death, Exit};
-use crate::history::notes::NodeStatus;
+use super::node_facts::{Death, Exit, NodeStatus};
 use crate::reason::Reason;
 
 const CONTACT_LOST: &str = "contact lost: ";
