@@ -411,7 +411,7 @@ networks: { front: {}, back: {} }";
     let cluster = "services:\n".to_owned() + &String::from_iter((1..=3).map(member));
     let other = |n| format!("  other{n}: {{ image: other }}\n");
     let large = "services:\n  api: { build: ., ports: ['81'] }\n".to_owned()
-        + &String::from_iter((1..=12).map(other));
+        + &String::from_iter((1..=40).map(other));
     for (compose, flags, present, absent) in [
         (shop, "", &[":3000\"", "-U shop -d shop", "supervised = true"][..], "admin"),
         (shop, "--entry edge --roles shop.api", &["{ip}:80\"", "[roles.\"shop.api\"]"], "jobs"),

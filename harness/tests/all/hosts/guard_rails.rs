@@ -230,8 +230,8 @@ fn a_restart_by_a_supervisor_ends_the_kill_in_the_history() {
     redis_cli("a", "shutdown");
     supervisor.wait().unwrap();
     let history = staging.read("store/latest/history.jsonl");
-    let order = ["restarted by its supervisor", "\"healed\"", "\"value\":\"heal\""]
-        .map(|it| history.find(it));
+    let order =
+        ["restarted-by-supervisor", "\"healed\"", "\"value\":\"heal\""].map(|it| history.find(it));
     assert!(code == Some(0) && order[0].is_some() && order.is_sorted(), "{order:?} {text}");
     assert!(!staging.folder.path().join("restarted").exists());
 }
