@@ -4,6 +4,9 @@
 //! for your own. [`Bundled`] then makes it a [`Target`](crate::Target) for
 //! [`Test::system`](crate::Test::system). `harness/examples/own_system/` has such a system.
 
+/// Messages, records and settings are serialized. To derive that without a dependency of your own,
+/// add `#[serde(crate = "tribunal::protocol::serde")]`.
+pub use serde;
 pub use targets_bundled::Of;
 pub use targets_core::interfaces::{Interface, Reply, Request, Value};
 pub use targets_core::protocol::{Context, Effect, Input, Note, Protocol, RequestId};

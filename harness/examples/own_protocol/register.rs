@@ -13,8 +13,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use serde::{Deserialize, Serialize};
 use tribunal::protocol::kv::{self, KvRequest, KvResponse};
+use tribunal::protocol::serde::{Deserialize, Serialize};
 use tribunal::protocol::{Answer, Context, Effect, Input, Protocol, RequestId, Service};
 use tribunal::{NodeId, Op, Outcome};
 
@@ -41,6 +41,7 @@ pub(crate) struct Config {
 
 /// What a key holds. The greater is the newer; no two operations make the same.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(crate = "tribunal::protocol::serde")]
 pub(crate) struct Version {
     count: u64,
     writer: u64,
@@ -49,6 +50,7 @@ pub(crate) struct Version {
 
 /// What nodes say to one another. `op` is one random number for each request.
 #[derive(Clone, Debug, Serialize, Deserialize)]
+#[serde(crate = "tribunal::protocol::serde")]
 pub(crate) enum Message {
     /// What is your newest version of this key?
     Ask { op: u64, key: i64 },

@@ -11,8 +11,8 @@
 //! grows: so one of the two answers contains the other (lattice agreement: Faleiro and others,
 //! "Generalized Lattice Agreement", PODC 2012).
 
-use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
+use tribunal::protocol::serde::{Deserialize, Serialize};
 use tribunal::protocol::set::SetRequest;
 use tribunal::protocol::{
     Breaks, Bundled, Context, Effect, Input, Interface, Of, PlantedBug, Protocol, Reply, Request,
@@ -46,6 +46,7 @@ pub(crate) const TARGET: Target = Target {
 
 /// How every node is set up.
 #[derive(Clone, Debug, Serialize, Deserialize)]
+#[serde(crate = "tribunal::protocol::serde")]
 pub(crate) struct Config {
     nodes: u8,
     patience_ms: u64,
@@ -54,6 +55,7 @@ pub(crate) struct Config {
 
 /// What nodes say to one another. `op` is one random number for each request.
 #[derive(Clone, Debug, Serialize, Deserialize)]
+#[serde(crate = "tribunal::protocol::serde")]
 pub(crate) enum Message {
     Merge { op: u64, round: u32, key: i64, elements: BTreeSet<i64> },
     Holds { op: u64, round: u32, elements: BTreeSet<i64> },
