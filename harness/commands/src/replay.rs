@@ -6,8 +6,12 @@
 
 use crate::cli::ReplayArgs;
 use checkers_core::service::Record as _;
+use harness_case::CaseDraft;
 use harness_case::TestCase;
 use harness_case::backends::Selection;
+use harness_config::CaseSpec;
+use std::path::{Path, PathBuf};
+use targets_system_file::SystemConfig;
 
 use harness_config::PartialSpec;
 use harness_config::exit::{Ending, Failure, conclude};
@@ -180,7 +184,7 @@ fn same_again(
         return Ok(format!("not compared with {name}: {which} was stopped early"));
     }
     let (one, other) = (before.file("history.jsonl"), run.file("history.jsonl"));
-    let open = |path: &std::path::Path| {
+    let open = |path: &Path| {
         fs::File::open(path).map(std::io::BufReader::new).map_err(|error| {
             Failure::Usage(format!("{} cannot be opened: {error}", path.display()))
         })
@@ -282,17 +286,46 @@ pub(super) fn stored(run: &RunDir) -> Result<(RunRecord, TestCase), Failure> {
     mention_other_build(run, &record);
     // In another checkout, the system's programs are beside its file in the current directory.
     if let (Some(stored), Some(spec)) = (&mut record.system, &spec)
-        && stored["folder"].as_str().is_some_and(|it| !std::path::Path::new(it).exists())
+        && stored["folder"].as_str().is_some_and(|it| !Path::new(it).exists())
         && let Ok(current) = harness_config::system_file::load(spec.target.as_ref())
     {
         stored["folder"] = current.folder.to_string_lossy().into();
     }
-    let case = TestCase::of_stored(&record, spec)?;
+    let mut case = TestCase::of_stored(&record, spec.clone())?;
     if case.is_exec() {
         let text = "a stored test command is never executed; to repeat the run";
         return Err(Failure::Usage(format!("{text}: {}", record.facts.repeat_command)));
     }
+    if let Some(stored) = case.system.configuration.filter(|it| it.is_redacted) {
+        case = with_secrets(&record, spec, stored).ok_or_else(|| {
+Failure::Usage(format!(
+"{} was stored without its headers and credentials, and its system file is missing or \
+                 has changed\nrestore that file, or start a new run: {}",
+run.name(), record.facts.repeat_command))
+})?;
+    }
     Ok((record, case))
+}
+
+/// The stored case with the current system file, if that differs from the stored copy only in what
+/// was left out of it.
+fn with_secrets(
+    record: &RunRecord,
+    spec: Option<CaseSpec>,
+    stored: &SystemConfig,
+) -> Option<TestCase> {
+    let spec = spec?;
+    let beside_programs =
+        stored.folder.join(Path::new(&spec.target).file_name().unwrap_or_default());
+
+    let candidates = [PathBuf::from(&spec.target), beside_programs, stored.folder.clone()];
+    candidates.iter().filter(|path| path.exists()).find_map(|path| {
+        let system = SystemUnderTest::find(path.to_str()?).ok()?;
+        let mut case = CaseDraft { system, spec: spec.clone() }.resolve_unplanned().ok()?;
+        case.plan.clone_from(&record.plan);
+        case.operations.clone_from(&record.operations);
+        (case.description()?.description == stored.description).then_some(case)
+    })
 }
 
 /// Says so if another version or commit has recorded the run.
@@ -309,7 +342,7 @@ pub(super) fn mention_other_build(run: &RunDir, record: &RunRecord) {
 }
 
 /// The latest simulated run with this seed.
-fn with_seed(store: &std::path::Path, seed: u64) -> Option<RunDir> {
+fn with_seed(store: &Path, seed: u64) -> Option<RunDir> {
     let has_seed = |run: &RunDir| {
         run.record().is_ok_and(|record| record.facts.simulated && record.facts.seed == seed)
     };

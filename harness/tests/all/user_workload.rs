@@ -172,6 +172,13 @@ fn a_step_polls_for_the_result_of_its_first_request() {
         "{record}"
     );
 
+    let directory = jobs.0.path();
+    let (code, text) = tribunal(directory, &["replay", "latest"]);
+    assert_eq!(code, 0, "{text}");
+    jobs.write("jobs.toml", &JOBS_FILE.replace("MODE", "right"));
+    let (code, text) = tribunal(directory, &["replay", "latest"]);
+    assert!(code == 64 && text.contains("without its headers"), "{text}");
+
     // Two attempts end long before the step's timeout of a minute.
     jobs.write("jobs.toml", &(JOBS_FILE.replace("MODE", "wrong") + STEP_WITH_JOB));
     let text = jobs.expect(10, "jobs.toml", flags);

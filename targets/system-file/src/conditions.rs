@@ -68,6 +68,9 @@ pub(super) enum StepFailure {
     MissingText(String),
     #[error(transparent)]
     Mismatch(#[from] Mismatch),
+    /// A request under `then` has failed.
+    #[error("then `{request}`: {failure}")]
+    Later { request: String, failure: Box<Self> },
     /// It could not be sent, or its values could not be saved.
     #[error("{0}")]
     Unusable(String),
@@ -83,6 +86,7 @@ impl StepFailure {
 /// also result from a check that could not be made.
 pub(super) fn is_false_condition(step: &Step, failure: &StepFailure, output: &str) -> bool {
     let is_false = match failure {
+        StepFailure::Later { failure, .. } => return is_false_condition(step, failure, output),
         StepFailure::MissingText(_) | StepFailure::Mismatch(Mismatch::Unequal(_)) => true,
         StepFailure::Command(CommandError::Code(1))
         | StepFailure::Status(409 | 412 | 417 | 422) => {

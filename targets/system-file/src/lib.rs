@@ -118,6 +118,9 @@ pub struct SystemConfig {
     written: Option<Box<(SystemFile, BTreeMap<String, String>)>>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     start_template: Option<Box<StartTemplate>>,
+    /// Whether this is a stored copy that lacks headers or keys, because they may be secrets.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_redacted: bool,
 }
 
 impl SystemConfig {
@@ -146,6 +149,7 @@ impl SystemConfig {
             marks_values: false,
             sql: SqlForms::default(),
             node_counts: Vec::new(),
+            is_redacted: false,
             start_template: written
                 .as_ref()
                 .and_then(|it| StartTemplate::new(it, &BTreeMap::new())),
@@ -170,6 +174,7 @@ impl SystemConfig {
             marks_values: self.marks_values,
             sql: self.sql.clone(),
             node_counts: self.node_counts.clone(),
+            is_redacted: self.is_redacted,
             written: self.written.clone(),
             start_template: self.written.as_ref().and_then(|it| StartTemplate::new(it, chosen)),
             ..Self::new(self.folder.clone(), description.with_settings(chosen))
@@ -407,6 +412,7 @@ impl System for ExternalSystem {
         let SystemFile { cluster, effects, .. } = &mut configuration.description;
         let of_effects = effects.iter_mut().flat_map(|it| &mut it.pending);
         cluster.all_mut().chain(of_effects).for_each(Step::redact);
+        configuration.is_redacted |= configuration.description != self.0.description;
         let SystemFile { system, roles, .. } = &self.0.description;
         let mut ready = roles.values().map(|role| &role.ready).chain([&system.ready]);
         let mut steps = self.0.description.steps();

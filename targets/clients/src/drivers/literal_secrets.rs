@@ -29,7 +29,10 @@ impl Operation {
 
 /// Removes the headers that have a literal credential.
 pub fn remove_secret_headers(headers: &mut std::collections::BTreeMap<String, String>) {
-    headers.retain(|name, value| secrets_in_text(name, value).is_empty());
+    headers.retain(|name, value| {
+        let literal = crate::template::fill(value, &[], &|_, _| Some(String::new()));
+        literal.is_ok_and(|literal| secrets_in_text(name, &literal).is_empty())
+    });
 }
 
 /// The secrets in a value that is left out of stored runs, and in all its fields.

@@ -44,18 +44,29 @@ impl Requests<'_> {
             }
             save_values(&last.saves, self.node, output)?;
             last = next;
-            continuation = self.poll(last, output)?;
+            continuation = self.poll(last, output).map_err(|failure| StepFailure::Later {
+                request: next.request.send.clone(),
+                failure: failure.into(),
+            })?;
         }
         Ok(last)
     }
 
     /// Sends a request until its response is not listed under `again`.
     fn poll(&self, operation: &Operation, output: &mut Page) -> Result<Continuation, StepFailure> {
+        *output = self.send(operation)?;
         loop {
-            *output = self.send(operation)?;
             let has_time = Instant::now() + POLL_PAUSE < self.deadline && !(self.cancelled)();
             match operation.continuation(output.status, &output.text) {
-                Continuation::Again if has_time => std::thread::sleep(POLL_PAUSE),
+                Continuation::Again if has_time => {
+                    std::thread::sleep(POLL_PAUSE);
+                    match self.send(operation) {
+                        Ok(response) => *output = response,
+                        // The deadline has cut the last poll short.
+                        Err(_) if Instant::now() >= self.deadline => {}
+                        Err(failure) => return Err(failure),
+                    }
+                }
                 Continuation::Again => return Err(StepFailure::unusable("timeout while polling")),
                 Continuation::Failed => return Err(StepFailure::Status(output.status)),
                 success => return Ok(success),
