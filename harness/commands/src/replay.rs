@@ -267,14 +267,14 @@ fn find(args: &ReplayArgs) -> Result<Original, Failure> {
 /// recorded.
 pub(super) fn stored(run: &RunDir) -> Result<(RunRecord, TestCase), Failure> {
     let (mut record, spec) = run.record_and_case()?;
-    if spec.is_none() {
+    let Some(spec) = spec else {
         return Err(Failure::Usage(format!(
             "{} was recorded by an earlier version, which did not store the data needed for a \
              replay\nrepeat it with: {}",
             run.name(),
             record.facts.repeat_command
         )));
-    }
+    };
     if let Some(field) = run.changed_field() {
         return Err(Failure::Usage(format!(
             "{}: \"{field}\" was modified after the run was recorded, so it describes a different \
@@ -285,36 +285,33 @@ pub(super) fn stored(run: &RunDir) -> Result<(RunRecord, TestCase), Failure> {
     }
     mention_other_build(run, &record);
     // In another checkout, the system's programs are beside its file in the current directory.
-    if let (Some(stored), Some(spec)) = (&mut record.system, &spec)
+    if let Some(stored) = &mut record.system
         && stored["folder"].as_str().is_some_and(|it| !Path::new(it).exists())
         && let Ok(current) = harness_config::system_file::load(spec.target.as_ref())
     {
         stored["folder"] = current.folder.to_string_lossy().into();
     }
-    let mut case = TestCase::of_stored(&record, spec.clone())?;
+    let mut case = TestCase::of_stored(&record, Some(spec.clone()))?;
     if case.is_exec() {
         let text = "a stored test command is never executed; to repeat the run";
         return Err(Failure::Usage(format!("{text}: {}", record.facts.repeat_command)));
     }
     if let Some(stored) = case.system.configuration.filter(|it| it.is_redacted) {
-        case = with_secrets(&record, spec, stored).ok_or_else(|| {
-Failure::Usage(format!(
-"{} was stored without its headers and credentials, and its system file is missing or \
-                 has changed\nrestore that file, or start a new run: {}",
-run.name(), record.facts.repeat_command))
-})?;
+        case = with_secrets(&record, &spec, stored).ok_or_else(|| {
+            Failure::Usage(format!(
+                "{} was stored without its headers and credentials, and its system file is \
+                 missing or has changed\nrestore that file, or start a new run: {}",
+                run.name(),
+                record.facts.repeat_command
+            ))
+        })?;
     }
     Ok((record, case))
 }
 
 /// The stored case with the current system file, if that differs from the stored copy only in what
 /// was left out of it.
-fn with_secrets(
-    record: &RunRecord,
-    spec: Option<CaseSpec>,
-    stored: &SystemConfig,
-) -> Option<TestCase> {
-    let spec = spec?;
+fn with_secrets(record: &RunRecord, spec: &CaseSpec, stored: &SystemConfig) -> Option<TestCase> {
     let beside_programs =
         stored.folder.join(Path::new(&spec.target).file_name().unwrap_or_default());
 
