@@ -2,8 +2,11 @@
 
 usage: outsiders.py node PEER OUTSIDER NAME   sends UDP to its peer, and requests to the outsider
        outsiders.py relay NEXT                passes each request on, in another encoding
+       outsiders.py proxy NEXT                passes each request on as it is
        outsiders.py collector NODE            answers each request, and then calls a node for its own reasons
        outsiders.py sink NODE                 the same, but it never answers
+
+NEXT and OUTSIDER may end in a port. An outsider listens on the one that follows its arguments.
 """
 
 import base64
@@ -29,8 +32,9 @@ def repeat(task, pause):
     threading.Thread(target=forever, daemon=True).start()
 
 
-def call(host, data):
-    with socket.create_connection((host, PORT), 1) as connection:
+def call(address, data):
+    host, _, port = address.partition(":")
+    with socket.create_connection((host, port or PORT), 1) as connection:
         connection.sendall(data)
         return connection.makefile("rb").read()
 
@@ -43,7 +47,9 @@ def beat():
 def serve():
     with server.accept()[0] as connection:
         request = connection.recv(999)
-        connection.sendall(call(TARGET, base64.b64encode(request)) if KIND == "relay" else b"ok")
+        if KIND == "relay":
+            request = base64.b64encode(request)
+        connection.sendall(b"ok" if KIND == "node" else call(TARGET, request))
 
 
 def scrape():
@@ -56,7 +62,7 @@ def scrape():
         call(TARGET, b"metrics")
 
 
-server = socket.create_server(("", PORT))
+server = socket.create_server(("", int(sys.argv[3]) if len(sys.argv) == 4 else PORT))
 repeat(scrape if KIND in ("collector", "sink") else serve, 0)
 if KIND != "node":
     threading.Event().wait()

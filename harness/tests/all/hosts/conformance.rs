@@ -203,3 +203,30 @@ fn a_relay_on_another_machine_makes_the_run_unknown_and_a_shared_service_does_no
         assert_eq!(text.contains("by a relay through 10.98.0.9"), kind == "relay", "{text}");
     }
 }
+
+#[test]
+fn a_proxy_is_found_on_the_controller_on_the_nodes_hosts_and_behind_another() {
+    let [first, second, _] = HOSTS;
+    let on_controller = [(CONTROLLER, "proxy 10.98.0.3")];
+    let sidecars = [(first, "proxy 10.98.0.3:7000 7000"), (second, "proxy 127.0.0.1 7000")];
+    let chain = [(BRIDGE, "proxy 10.98.0.1"), (CONTROLLER, "proxy 10.98.0.3")];
+    let collector = [(CONTROLLER, "collector 10.98.0.3")];
+    for (outsiders, called, path) in [
+        (&on_controller[..], "10.98.0.1", Some("10.98.0.1")),
+        (&sidecars, "127.0.0.1:7000", Some("127.0.0.1")),
+        (&chain, "10.98.0.9", Some("10.98.0.9 and 10.98.0.1")),
+        (&collector, "10.98.0.1", None),
+    ] {
+        let Some(mut staging) = set_up("faults = ['links']") else { return };
+        ip(&format!("-n {} addr add 10.98.0.9/24 dev br0", namespace(BRIDGE)));
+        staging.write("outsiders.py", include_str!("../../own/outsiders.py"));
+        for (host, arguments) in outsiders {
+            staging.start_server(host, &format!("python3 outsiders.py {arguments}"));
+        }
+        staging.start_services(&format!("outsiders.py node 10.98.0.3 {called}"));
+        let (code, text) = isolate_first_during(&staging, "true");
+        assert_eq!(code, if path.is_some() { 2 } else { 0 }, "{text}");
+        let message = format!("by a relay through {}", path.unwrap_or_default());
+        assert_eq!(text.contains(&message), path.is_some(), "{text}");
+    }
+}

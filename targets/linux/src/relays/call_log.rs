@@ -1,16 +1,14 @@
 //! Sorts the packets of one network namespace into requests and answers. Pure.
 
-use super::periods::Periods;
+use super::exchange::{Exchange, opening};
 use crate::ip_packet::{Flow, IpPacket, TCP};
 use serde::{Deserialize, Serialize};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::net::IpAddr;
 use std::ops::RangeInclusive;
 
-/// Further calls are told apart without the caller's port.
-const CALLS_MAX: usize = 1 << 14;
-/// Beyond so many, neighbouring periods are joined. That can invent a relay, but not hide one.
-const PERIODS_MAX: usize = 1 << 18;
+/// Beyond so many requests, the oldest are forgotten.
+const EXCHANGES_MAX: usize = 1 << 16;
 
 const FIN: u8 = 0x01;
 const SYN: u8 = 0x02;
@@ -24,25 +22,55 @@ pub struct Call {
     pub flow: Flow,
     /// Whether the callee is in the namespace that was watched.
     pub is_incoming: bool,
-    /// When the caller has sent data.
-    pub(super) requests: Periods,
-    /// From each request until the next data or the end from the callee.
-    pub(super) waits: Periods,
+    pub(super) exchanges: VecDeque<Exchange>,
 }
 
 impl Call {
     /// Translates its times to a clock that is so far ahead.
     pub fn shift(&mut self, by_ns: i64) {
-        self.requests.shift(by_ns);
-        self.waits.shift(by_ns);
+        for exchange in &mut self.exchanges {
+            exchange.sent_ns = exchange.sent_ns.saturating_add_signed(by_ns);
+            exchange.ended_ns = exchange.ended_ns.map(|it| it.saturating_add_signed(by_ns));
+        }
     }
 }
 
-#[derive(Debug)]
-struct OpenCall {
-    call: Call,
-    waiting_since: Option<u64>,
+/// Which calls of a namespace may belong to a relay.
+#[derive(Debug, Default)]
+pub struct Scope {
+    /// The addresses whose packets obey the links.
+    pub peers: BTreeSet<IpAddr>,
+    /// Nothing if all of the namespace belongs to one party.
+    pub shared_host: Option<SharedHost>,
 }
+
+/// A host on which other programs run beside the node. Only the cluster's ports obey the links.
+#[derive(Debug)]
+pub struct SharedHost {
+    /// Those of this node. They count as listening although the kernel may only forward them.
+    pub own_ports: BTreeSet<u16>,
+    pub ports_of_all_nodes: BTreeSet<u16>,
+}
+
+impl Scope {
+    fn includes(&self, Flow { from, to, .. }: Flow, is_incoming: bool) -> bool {
+        let other_end = if is_incoming { from.ip() } else { to.ip() };
+        let is_local = from.ip() == to.ip() || from.ip().is_loopback() || to.ip().is_loopback();
+        let is_of_peer = self.peers.contains(&other_end);
+        match &self.shared_host {
+            None => !is_local && !is_of_peer,
+            Some(host) if is_incoming => {
+                host.own_ports.contains(&to.port()) && (is_local || !is_of_peer)
+            }
+            Some(host) => {
+                !(is_local || is_of_peer) || !host.ports_of_all_nodes.contains(&to.port())
+            }
+        }
+    }
+}
+
+/// A flow from a caller, and whether it is incoming. A local call is seen at both of its ends.
+type CallKey = (Flow, bool);
 
 #[derive(Debug)]
 pub(super) struct CallLog {
@@ -50,102 +78,75 @@ pub(super) struct CallLog {
     listening_ports: BTreeSet<u16>,
     /// What the kernel gives to the UDP sockets of clients.
     ephemeral_ports: RangeInclusive<u16>,
-    /// The peers whose packets obey the links.
-    ignored_peers: BTreeSet<IpAddr>,
-    calls: BTreeMap<Flow, OpenCall>,
-    /// At least the number of periods in `calls`.
-    periods: usize,
+    scope: Scope,
+    calls: BTreeMap<CallKey, VecDeque<Exchange>>,
+    /// The call of each exchange, oldest first.
+    order: VecDeque<CallKey>,
 }
 
 impl CallLog {
     pub(super) fn new(
-        listening_ports: BTreeSet<u16>,
+        mut listening_ports: BTreeSet<u16>,
         ephemeral_ports: RangeInclusive<u16>,
-        ignored_peers: BTreeSet<IpAddr>,
+        scope: Scope,
     ) -> Self {
-        Self { listening_ports, ephemeral_ports, ignored_peers, calls: BTreeMap::new(), periods: 0 }
+        listening_ports.extend(scope.shared_host.iter().flat_map(|it| &it.own_ports));
+        let (calls, order) = Default::default();
+        Self { listening_ports, ephemeral_ports, scope, calls, order }
     }
 
     pub(super) fn record(&mut self, packet: &IpPacket<'_>, is_incoming: bool, at_ns: u64) {
         let Some(flow) = packet.flow() else { return };
-        let (own, peer) = if is_incoming { (flow.to, flow.from) } else { (flow.from, flow.to) };
-        if self.ignored_peers.contains(&peer.ip()) {
-            return;
-        }
+        let own_port = if is_incoming { flow.to.port() } else { flow.from.port() };
         let is_tcp = flow.protocol == TCP;
         let flags = packet.transport.get(13).filter(|_| is_tcp).copied().unwrap_or(0);
         if !is_incoming && flags & (SYN | ACK) == SYN | ACK {
-            self.listening_ports.insert(own.port());
+            self.listening_ports.insert(own_port);
         }
-        let has_data = packet.payload().is_some_and(|it| !it.is_empty());
-        if has_data || flags & (FIN | RST) != 0 {
-            self.record_answer(Flow { from: flow.to, to: flow.from, ..flow }, at_ns);
+        let data = packet.payload().filter(|it| !it.is_empty());
+        if data.is_some() || flags & (FIN | RST) != 0 {
+            let reverse = Flow { from: flow.to, to: flow.from, ..flow };
+            self.end_waits((reverse, !is_incoming), data, at_ns);
         }
         let is_request = match is_tcp {
-            true => is_incoming == self.listening_ports.contains(&own.port()),
+            true => is_incoming == self.listening_ports.contains(&own_port),
             // A server's UDP port is also the one from which it gossips.
-            false => !is_incoming || !self.ephemeral_ports.contains(&own.port()),
+            false => !is_incoming || !self.ephemeral_ports.contains(&own_port),
         };
-        if has_data && is_request {
-            self.record_request(flow, is_incoming, at_ns);
+        if let Some(data) = data.filter(|_| is_request && self.scope.includes(flow, is_incoming)) {
+            self.add((flow, is_incoming), Exchange::new(at_ns, data));
         }
     }
 
-    fn record_request(&mut self, flow: Flow, is_incoming: bool, at_ns: u64) {
-        let flow = self.key_of(flow);
-        let open = self.calls.entry(flow).or_insert_with(|| {
-            let (requests, waits) = Default::default();
-            OpenCall { call: Call { flow, is_incoming, requests, waits }, waiting_since: None }
-        });
-        open.call.requests.push(at_ns, at_ns);
-        open.waiting_since.get_or_insert(at_ns);
-        // One for the request, and one for the wait that it may have begun.
-        self.periods += 2;
-        if self.periods > PERIODS_MAX {
-            self.coarsen();
+    fn add(&mut self, key: CallKey, exchange: Exchange) {
+        self.calls.entry(key).or_default().push_back(exchange);
+        self.order.push_back(key);
+        if self.order.len() > EXCHANGES_MAX
+            && let Some(oldest) = self.order.pop_front()
+            && let Some(exchanges) = self.calls.get_mut(&oldest)
+        {
+            exchanges.pop_front();
+            if exchanges.is_empty() {
+                self.calls.remove(&oldest);
+            }
         }
     }
 
-    fn record_answer(&mut self, flow: Flow, at_ns: u64) {
-        let flow = self.key_of(flow);
-        if let Some(open) = self.calls.get_mut(&flow) {
-            open.end_wait(at_ns);
+    fn end_waits(&mut self, key: CallKey, data: Option<&[u8]>, at_ns: u64) {
+        let Some(exchanges) = self.calls.get_mut(&key) else { return };
+        let answer = data.map(opening);
+        for waiting in exchanges.iter_mut().rev().take_while(|it| it.ended_ns.is_none()) {
+            waiting.ended_ns = Some(at_ns);
+            waiting.answer = answer;
         }
-    }
-
-    fn key_of(&self, mut flow: Flow) -> Flow {
-        if self.calls.len() >= CALLS_MAX && !self.calls.contains_key(&flow) {
-            flow.from.set_port(0);
-        }
-        flow
-    }
-
-    fn coarsen(&mut self) {
-        self.periods = 0;
-        for OpenCall { call, .. } in self.calls.values_mut() {
-            call.requests.coarsen();
-            call.waits.coarsen();
-            self.periods += call.requests.len() + call.waits.len();
-        }
-        // A flood from many addresses must not make every packet walk through all calls.
-        self.periods = self.periods.min(PERIODS_MAX * 3 / 4);
     }
 
     /// The calls since this was last asked.
-    pub(super) fn take(&mut self, now_ns: u64) -> Vec<Call> {
-        self.periods = 0;
-        let end = |mut open: OpenCall| {
-            open.end_wait(now_ns);
-            open.call
-        };
-        std::mem::take(&mut self.calls).into_values().map(end).collect()
-    }
-}
-
-impl OpenCall {
-    fn end_wait(&mut self, at_ns: u64) {
-        if let Some(since) = self.waiting_since.take() {
-            self.call.waits.push(since, at_ns);
-        }
+    pub(super) fn take(&mut self) -> Vec<Call> {
+        self.order.clear();
+        let calls = std::mem::take(&mut self.calls).into_iter();
+        calls
+            .map(|((flow, is_incoming), exchanges)| Call { flow, is_incoming, exchanges })
+            .collect()
     }
 }

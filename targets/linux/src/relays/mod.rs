@@ -1,30 +1,32 @@
 //! Finds programs outside of the cluster, such as proxies, through which nodes get past a cut.
 //!
 //! Both sides of a cut may use the same database, and be scraped by the same monitor, so contact
-//! with an outsider shows nothing. A relay is an outsider that *calls a node while another node is
-//! waiting for its answer*, directly or through further outsiders:
+//! with an outsider shows nothing. A relay *calls a node while another node is waiting for it*:
 //!
 //! ```text
 //!   y ---request---> proxy                     y <---answer--- proxy
 //!                    proxy ---request---> x
 //! ```
 //!
-//! Only headers and times are used, so it does not matter what a relay does to the data.
+//! Either of two things ties these requests together. With [`same_party`], whoever was called is
+//! the one who calls, and it may do anything to the data. With [`same_data`], the data arrives as
+//! it was sent, and it may take any way. A relay that changes both its address and the data, on
+//! machines that are not watched, looks exactly like a database beside a monitor.
 
 mod call_log;
-mod periods;
+mod exchange;
+mod same_data;
+mod same_party;
 mod watch;
 
-pub use call_log::Call;
+pub use call_log::{Call, Scope, SharedHost};
 pub use watch::CallWatch;
 
-use periods::Periods;
-use std::collections::{BTreeMap, VecDeque};
 use std::net::{IpAddr, SocketAddr};
 use targets_core::environment::Crossing;
 use targets_core::links::{Endpoint, LinkMatrix};
 
-/// The nodes or the clients.
+/// A node, or the clients.
 #[derive(Debug)]
 pub struct Member {
     pub endpoint: Endpoint,
@@ -50,107 +52,42 @@ pub struct Parties<'a> {
     pub outsiders: &'a [Outsider],
 }
 
-/// Who has made a call.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-enum Caller {
-    Member(Endpoint),
-    Outsider(IpAddr),
+/// The way by which the requests of one node have reached another.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+struct Route {
+    caller: Endpoint,
+    /// The names of the outsiders on the way, as far as they are known.
+    through: Vec<String>,
 }
 
 impl Parties<'_> {
     /// The cut links whose ends a relay has connected. Answers return along the same way, so a call
     /// crosses both directions of a link.
     pub fn crossings(&self, matrix: &LinkMatrix) -> Vec<Crossing> {
+        let by_party = same_party::Search::new(self);
+        let by_data = same_data::Search::new(self);
         let mut crossings = Vec::new();
         for callee in self.members {
-            for (relay, requests) in self.requests_of_outsiders(callee) {
-                for (caller, chain) in self.members_waiting_for(relay, requests) {
-                    let names = Vec::from_iter(chain.iter().rev().map(|it| self.name(*it)));
-                    let directions = [(caller, callee.endpoint), (callee.endpoint, caller)];
-                    let cut = directions.into_iter().filter(|it| matrix.link(it.0, it.1).drop);
-                    crossings.extend(cut.map(|(from, to)| Crossing {
-                        from,
-                        to,
-                        path: format!("a relay through {}", names.join(" and ")),
-                        relay: Some(self.name(relay)),
-                    }));
-                }
+            let cuts = |caller: Endpoint| {
+                let directions = [(caller, callee.endpoint), (callee.endpoint, caller)];
+                directions.into_iter().filter(|it| it.0 != it.1 && matrix.link(it.0, it.1).drop)
+            };
+            let mut routes = by_party.routes_to(callee);
+            routes.extend(by_data.routes_to(callee, |caller| cuts(caller).next().is_some()));
+            for Route { caller, through } in routes {
+                crossings.extend(cuts(caller).map(|(from, to)| Crossing {
+                    from,
+                    to,
+                    path: format!("a relay through {}", through.join(" and ")),
+                    relay: through.last().cloned(),
+                }));
             }
         }
         crossings
     }
 
-    /// When each outsider has sent requests to a member.
-    fn requests_of_outsiders(&self, callee: &Member) -> BTreeMap<IpAddr, Periods> {
-        let mut requests = BTreeMap::<_, Vec<_>>::new();
-        for call in callee.calls.iter().filter(|it| it.is_incoming) {
-            if let Caller::Outsider(address) = self.caller_at(call.flow.from.ip()) {
-                requests.entry(address).or_default().push(&call.requests);
-            }
-        }
-        requests.into_iter().map(|(address, all)| (address, Periods::union(all))).collect()
-    }
-
-    /// The members that were waiting for an outsider at one of these times, each with the outsiders
-    /// in between, from that one backwards.
-    fn members_waiting_for(
-        &self,
-        relay: IpAddr,
-        times: Periods,
-    ) -> BTreeMap<Endpoint, Vec<IpAddr>> {
-        let mut waiting = BTreeMap::new();
-        let mut explored = BTreeMap::from([(relay, times.clone())]);
-        let mut chains = VecDeque::from([(vec![relay], times)]);
-        while let Some((chain, times)) = chains.pop_front() {
-            for (caller, waits) in self.waits_for(chain[chain.len() - 1]) {
-                let times = times.intersection(&Periods::union(waits));
-                match caller {
-                    _ if times.is_empty() => {}
-                    Caller::Member(Endpoint::Clients) => {}
-                    Caller::Member(node) => {
-                        waiting.entry(node).or_insert_with(|| chain.clone());
-                    }
-                    Caller::Outsider(address) => {
-                        let known = explored.entry(address).or_default();
-                        if times.intersection(known) != times {
-                            *known = Periods::union(vec![known, &times]);
-                            chains.push_back(([&chain[..], &[address]].concat(), times));
-                        }
-                    }
-                }
-            }
-        }
-        waiting
-    }
-
-    /// When each caller was waiting for the outsider at this address.
-    fn waits_for(&self, address: IpAddr) -> BTreeMap<Caller, Vec<&Periods>> {
-        let mut waits = BTreeMap::<_, Vec<_>>::new();
-        // Only the receiver of a datagram knows whether it is a request or an answer.
-        if let Some(calls) = self.outsiders_at(address).find_map(|it| it.calls.as_ref()) {
-            for call in calls.iter().filter(|it| it.is_incoming) {
-                waits.entry(self.caller_at(call.flow.from.ip())).or_default().push(&call.waits);
-            }
-            return waits;
-        }
-        let other_addresses = self.outsiders_at(address).flat_map(|it| &it.addresses);
-        let addresses = Vec::from_iter(other_addresses.copied().chain([address]));
-        let of_members = self.members.iter().flat_map(|it| &it.calls);
-        let of_outsiders = self.outsiders.iter().flat_map(|it| it.calls.iter().flatten());
-        for call in of_members.chain(of_outsiders).filter(|it| !it.is_incoming) {
-            let port = (call.flow.protocol, call.flow.to);
-            if addresses.contains(&call.flow.to.ip())
-                && !self.members.iter().any(|it| it.published.contains(&port))
-            {
-                waits.entry(self.caller_at(call.flow.from.ip())).or_default().push(&call.waits);
-            }
-        }
-        waits
-    }
-
-    fn caller_at(&self, address: IpAddr) -> Caller {
-        let member = self.members.iter().find(|it| it.addresses.contains(&address));
-        member.map_or(Caller::Outsider(address), |it| Caller::Member(it.endpoint))
+    fn member_at(&self, address: IpAddr) -> Option<Endpoint> {
+        self.members.iter().find(|it| it.addresses.contains(&address)).map(|it| it.endpoint)
     }
 
     fn outsiders_at(&self, address: IpAddr) -> impl Iterator<Item = &Outsider> {
@@ -159,6 +96,10 @@ impl Parties<'_> {
 
     fn name(&self, address: IpAddr) -> String {
         self.outsiders_at(address).next().map_or_else(|| address.to_string(), |it| it.name.clone())
+    }
+
+    fn goes_to_published_port(&self, call: &Call) -> bool {
+        self.members.iter().any(|it| it.published.contains(&(call.flow.protocol, call.flow.to)))
     }
 }
 

@@ -1,6 +1,6 @@
-//! Hears the headers of the packets of a network namespace, without delaying any.
+//! Hears the packets of a network namespace, without delaying any.
 
-use super::call_log::{Call, CallLog};
+use super::call_log::{Call, CallLog, Scope};
 use crate::ip_packet::IpPacket;
 use crate::sys::{self, monotonic_ns};
 use crate::tcp_sockets;
@@ -8,17 +8,15 @@ use nix::sys::socket::{ControlMessageOwned, LinkAddr, MsgFlags, recvmsg};
 use nix::sys::time::{TimeSpec, TimeValLike};
 use nix::time::ClockId;
 use parking_lot::Mutex;
-use std::collections::BTreeSet;
 use std::io::{self, IoSliceMut};
-use std::net::IpAddr;
 use std::ops::RangeInclusive;
 use std::os::fd::{AsRawFd, OwnedFd};
 use std::sync::Arc;
 use std::time::Duration;
 use targets_core::threads;
 
-/// Enough for the headers and the first byte of data.
-const HEADER_BYTES: usize = 256;
+/// The longest IP packet, which the kernel may be yet to segment.
+const PACKET_BYTES: usize = 1 << 16;
 /// The kernel stamps each packet, so they can wait in the socket's buffer.
 const READ_EVERY: Duration = Duration::from_millis(10);
 
@@ -33,16 +31,11 @@ struct Recorder {
 }
 
 impl CallWatch {
-    /// Watches the namespace of the calling thread, except for its exchanges with `ignored_peers`.
-    /// `served_ports` count as listening although the kernel may only forward them.
-    pub fn start(
-        ignored_peers: BTreeSet<IpAddr>,
-        served_ports: &BTreeSet<u16>,
-    ) -> io::Result<Self> {
+    /// Watches the namespace of the calling thread.
+    pub fn start(scope: Scope) -> io::Result<Self> {
         // It is opened first, and so hears a listener that the list misses accept a connection.
         let socket = sys::stamping_packet_socket()?;
-        let listening_ports = &tcp_sockets::listening_ports()? | served_ports;
-        let log = CallLog::new(listening_ports, ephemeral_ports()?, ignored_peers);
+        let log = CallLog::new(tcp_sockets::listening_ports()?, ephemeral_ports()?, scope);
         let recorder = Arc::new(Mutex::new(Recorder { socket, log }));
         let shared = Arc::clone(&recorder);
         // This thread ends last, because closing a packet socket takes tens of milliseconds.
@@ -59,7 +52,7 @@ impl CallWatch {
     pub fn take(&self) -> Vec<Call> {
         let mut recorder = self.0.lock();
         recorder.read_packets();
-        recorder.log.take(monotonic_ns())
+        recorder.log.take()
     }
 }
 
@@ -68,12 +61,11 @@ impl Recorder {
     fn read_packets(&mut self) {
         let Ok(wall_now) = ClockId::CLOCK_REALTIME.now() else { return };
         let now_ns = monotonic_ns();
-        let mut bytes = [0; HEADER_BYTES];
+        let mut bytes = vec![0; PACKET_BYTES];
         while let Some((length, source, stamp)) = self.receive(&mut bytes) {
             let at_ns = now_ns.saturating_add_signed((stamp - wall_now).num_nanoseconds());
             let is_incoming = source.pkttype() != libc::PACKET_OUTGOING;
-            let is_heard = source.hatype() != libc::ARPHRD_LOOPBACK
-                && source.pkttype() != libc::PACKET_OTHERHOST
+            let is_heard = source.pkttype() != libc::PACKET_OTHERHOST
                 && [libc::ETH_P_IP, libc::ETH_P_IPV6]
                     .contains(&u16::from_be(source.protocol()).into());
             if let Some(packet) = IpPacket::parse(unpadded(&bytes[..length])).filter(|_| is_heard) {

@@ -8,7 +8,7 @@ use targets_core::environment::Crossing;
 use targets_core::links::LinkMatrix;
 use targets_linux::interfaces::own_addresses;
 use targets_linux::namespace::run_in;
-use targets_linux::relays::{Call, CallWatch, Member, Outsider, Parties, separates_nodes};
+use targets_linux::relays::{Call, CallWatch, Member, Outsider, Parties, Scope, separates_nodes};
 use targets_linux::switch::Directory;
 
 /// What stands for all programs of the engine's machine.
@@ -85,11 +85,11 @@ impl RelayWatch {
         let members = BTreeSet::from_iter(members.copied());
         for container in self.containers.values_mut().filter(|it| it.watch.is_none()) {
             let Some(namespace) = &container.namespace else { continue };
-            let ignored_peers = match container.role {
+            let peers = match container.role {
                 Role::Node(_) => members.clone(),
                 Role::Outsider(_) => BTreeSet::new(),
             };
-            let start = || CallWatch::start(ignored_peers, &BTreeSet::new());
+            let start = || CallWatch::start(Scope { peers, shared_host: None });
             container.watch = Some(run_in(namespace.as_fd(), start)?);
         }
         Ok(())

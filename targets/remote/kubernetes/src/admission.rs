@@ -5,11 +5,11 @@ use super::bundled;
 use super::kubectl::{Kubectl, KubernetesError};
 use super::pod::Pod;
 
-/// Tries whether a container with each capability of the agents is admitted. Nothing is changed.
+/// Tries whether a container with the capabilities of each agent is admitted. Nothing is changed.
 pub fn check_admission(
     kubectl: &Kubectl,
     image: &str,
-) -> Vec<(&'static str, Result<(), KubernetesError>)> {
+) -> Vec<(String, Result<(), KubernetesError>)> {
     let pods = kubectl.list(&["pods"]).unwrap_or_default();
     let pod = pods.into_iter().map(Pod).find(|pod| pod.refusal().is_none());
     let check = |kind: AgentKind| match &pod {
@@ -18,9 +18,11 @@ pub fn check_admission(
             agents::add(kubectl, pod, &[container], true).map(drop)
         }
         None => {
-            let pod = bundled::manifest("tribunal-doctor", image, Some(kind.capability()));
+            let pod = bundled::manifest("tribunal-doctor", image, Some(kind));
             kubectl.send("create", &kubectl.path("", "pods?dryRun=All"), &pod).map(drop)
         }
     };
-    [AgentKind::Network, AgentKind::Processes].map(|it| (it.capability(), check(it))).into()
+    [AgentKind::Network, AgentKind::Processes]
+        .map(|it| (it.capabilities().join(" and "), check(it)))
+        .into()
 }

@@ -42,10 +42,10 @@ impl AgentKind {
         }
     }
 
-    pub(super) fn capability(self) -> &'static str {
+    pub(super) fn capabilities(self) -> &'static [&'static str] {
         match self {
-            Self::Network => "NET_ADMIN",
-            Self::Processes => "SYS_PTRACE",
+            Self::Network => &["NET_ADMIN", "NET_RAW"],
+            Self::Processes => &["SYS_PTRACE"],
         }
     }
 }
@@ -73,11 +73,11 @@ pub fn serve(mode: &str) -> Result<(), String> {
     }
 }
 
-/// A security context with one capability, or one that the `restricted` standard admits.
-pub(super) fn security_context(capability: Option<&str>, user: u64, group: u64) -> Value {
-    match capability {
-        Some(capability) => json!({
-            "runAsUser": 0, "runAsNonRoot": false, "capabilities": { "add": [capability] },
+/// A security context with the capabilities of an agent, or one that the `restricted` standard admits.
+pub(super) fn security_context(privileged: Option<AgentKind>, user: u64, group: u64) -> Value {
+    match privileged {
+        Some(kind) => json!({
+            "runAsUser": 0, "runAsNonRoot": false, "capabilities": { "add": kind.capabilities() },
         }),
         None => json!({
             "runAsUser": user, "runAsGroup": group, "runAsNonRoot": user != 0,
@@ -108,7 +108,7 @@ pub(super) fn container(
         "imagePullPolicy": "IfNotPresent",
         "command": ["tribunal", AGENT_FLAG, format!("idle={}", kind.word())],
         "securityContext": match (has_capability, kind) {
-            (true, _) => security_context(Some(kind.capability()), 0, 0),
+            (true, _) => security_context(Some(kind), 0, 0),
             (false, AgentKind::Network) => unprivileged_context(),
             (false, AgentKind::Processes) => security_context(None, id("runAsUser"), id("runAsGroup")),
         },

@@ -18,9 +18,9 @@ const LABEL: (&str, &str) = ("tribunal/created-for", "bundled-system");
 const CONTAINER: &str = "node";
 
 /// The pod of one node. It ends by itself some minutes after its agent.
-pub(super) fn manifest(name: &str, image: &str, capability: Option<&str>) -> Value {
-    let security = match capability {
-        Some(_) => agents::security_context(capability, 0, 0),
+pub(super) fn manifest(name: &str, image: &str, privileged: Option<AgentKind>) -> Value {
+    let security = match privileged {
+        Some(_) => agents::security_context(privileged, 0, 0),
         None => agents::unprivileged_context(),
     };
     json!({
@@ -120,12 +120,12 @@ fn start(
     grants: Grants,
 ) -> Result<Vec<(Host, Connection)>, KubernetesError> {
     let watch = PodWatch::start(kubectl, &selector())?;
-    let create = |name: &str, capability| {
-        kubectl.send("create", &kubectl.path("", "pods"), &manifest(name, image, capability))
+    let create = |name: &str, privileged| {
+        kubectl.send("create", &kubectl.path("", "pods"), &manifest(name, image, privileged))
     };
     let start_one = |number: u8| {
         let name = format!("tribunal-n{number}");
-        let refusal = match create(&name, grants.links.then_some(AgentKind::Network.capability())) {
+        let refusal = match create(&name, grants.links.then_some(AgentKind::Network)) {
             Err(error @ KubernetesError::Admission(_)) => {
                 create(&name, None).map(|_| Some(error))?
             }

@@ -36,7 +36,7 @@ use targets_core::links::Link;
 use targets_core::links::course::{Course, Fate};
 use targets_linux::interfaces::interfaces;
 use targets_linux::ip_packet::{Flow, IpPacket, TCP, UDP};
-use targets_linux::relays::{Call, CallWatch};
+use targets_linux::relays::{Call, CallWatch, Scope, SharedHost};
 use targets_linux::sys::monotonic_ns;
 
 const PACKETS_MAX: u32 = 1 << 16;
@@ -198,7 +198,7 @@ pub fn serve() -> Result<(), String> {
             Ok(Order::Count) => succeed(Vec::from_iter(packets.ways.iter().map(counted))),
             Ok(Order::Ports(pids)) => succeed(listening_ports(&pids)),
             Ok(Order::TakePassedFlows) => succeed(packets.passed_flows.take()),
-            Ok(Order::TakeCalls) => succeed(packets.take_calls()),
+            Ok(Order::TakeCalls) => succeed(packets.calls.as_ref().map_or_default(CallWatch::take)),
             Ok(Order::Owners { ports, pids }) => succeed(owners(&ports, &pids)),
             Err(error) => say(&Err::<(), _>(error.to_string())),
         }
@@ -426,25 +426,19 @@ impl Packets {
         let Some(part) = self.part.as_ref().filter(|_| is_wanted && self.calls.is_none()) else {
             return Ok(());
         };
-        let members = self.addresses.iter().flatten().copied().chain(part.clients);
-        match CallWatch::start(members.collect(), &self.service_ports) {
-            Ok(watch) => self.calls = Some(watch),
-            // Some container runtimes give no pod NET_RAW, and a cut is still of use there.
-            Err(error) if error.kind() == io::ErrorKind::PermissionDenied && part.pod.is_some() => {
-            }
-            Err(error) => return Err(format!("cannot watch for relays: {error}")),
-        }
-        Ok(())
-    }
-
-    /// The calls that the service has taken, and those that anybody here has made.
-    fn take_calls(&self) -> Vec<Call> {
-        let is_pod = self.part.as_ref().is_some_and(|it| it.pod.is_some());
-        let mut calls = self.calls.as_ref().map_or_default(CallWatch::take);
-        calls.retain(|it| {
-            is_pod || !it.is_incoming || self.service_ports.contains(&it.flow.to.port())
+        let shared_host = part.pod.is_none().then(|| {
+            let mut own_ports = self.service_ports.clone();
+            own_ports.insert(part.nodes[usize::from(part.node.0)].1);
+            let of_peers = part.ports.iter().flatten().chain(part.nodes.iter().map(|it| &it.1));
+            let ports_of_all_nodes = of_peers.chain(&own_ports).copied().collect();
+            SharedHost { own_ports, ports_of_all_nodes }
         });
-        calls
+        let scope =
+            Scope { peers: self.addresses.iter().flatten().copied().collect(), shared_host };
+        let watch =
+            CallWatch::start(scope).map_err(|it| format!("cannot watch for relays: {it}"))?;
+        self.calls = Some(watch);
+        Ok(())
     }
 
     /// Decides about what has come, and lets go what is due.

@@ -46,6 +46,8 @@ pub struct Network {
     has_pods: bool,
     /// The addresses that each node has reported, after the one at which the run reaches it.
     addresses: Vec<Vec<IpAddr>>,
+    /// The controller's addresses, as the hosts see them.
+    client_addresses: Vec<IpAddr>,
     /// The links while any has a fault, and when the hosts were last asked for their addresses.
     faulty_links: Option<(LinkMatrix, Instant)>,
     /// Where each host hears probes; nothing where clients come by a tunnel.
@@ -65,7 +67,9 @@ impl Network {
         let (lines, ears) =
             (lines.into_iter().map(Some).collect(), hosts.hosts.iter().map(ear).collect());
         let addresses = hosts.hosts.iter().map(|host| vec![host.address]).collect();
-        Ok(Self { lines, ears, has_pods: false, addresses, ..Self::of_pods(hosts.hosts.len())? })
+        let client_addresses = hosts.hosts.iter().filter_map(Host::clients).collect();
+        let of_pods = Self::of_pods(hosts.hosts.len())?;
+        Ok(Self { lines, ears, has_pods: false, addresses, client_addresses, ..of_pods })
     }
 
     /// The links between so many pods, which have neither an agent nor an address yet.
@@ -74,6 +78,7 @@ impl Network {
             lines: vec![None; nodes],
             has_pods: true,
             addresses: Vec::new(),
+            client_addresses: Vec::new(),
             faulty_links: None,
             ears: vec![None; nodes],
             probes: Probes::open(0, nodes as u8, nodes as u8)?,
@@ -160,6 +165,12 @@ impl Network {
             let endpoint = Endpoint::Node(NodeId(host as u8));
             members.push(Member { endpoint, addresses, published: Vec::new(), calls });
         }
+        members.push(Member {
+            endpoint: Endpoint::Clients,
+            addresses: self.client_addresses.clone(),
+            published: Vec::new(),
+            calls: Vec::new(),
+        });
         let crossings = Parties { members: &members, outsiders }.crossings(matrix);
         // Finding owners is slow, and all of a pod belongs to its node.
         if crossings.is_empty() || self.has_pods {
