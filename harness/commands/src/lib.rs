@@ -108,7 +108,7 @@ pub fn dispatch(command: Action) -> ExitCode {
             std::thread::park();
         },
         Action::Attempt { piece } => {
-            let tried = targets_docker::doctor::attempt_inside(&piece);
+            let tried = targets_docker::task::perform(&piece);
             match &tried {
                 Ok(works) => say(works),
                 Err(why) => say(why),

@@ -193,7 +193,7 @@ impl Drop for Staging {
 }
 
 /// Whether something comes true within so many seconds.
-fn within(seconds: u64, is_true: impl Fn() -> bool) -> bool {
+pub(crate) fn within(seconds: u64, is_true: impl Fn() -> bool) -> bool {
     let deadline = Instant::now() + Duration::from_secs(seconds);
     while !is_true() {
         if Instant::now() > deadline {

@@ -48,3 +48,4 @@ mod unix_sockets;
 pub use clock::may_have_missed_syncs;
 pub use process_events::receives_process_events;
 pub use process_sockets::{connected_socket_files, socket_inodes};
+pub use unix_sockets::remove_socket_watches;

@@ -1,7 +1,8 @@
 //! Faults reach every transport and every clock of containers.
 
 use super::own::Image;
-use super::{require_compose, require_docker};
+use super::{compose, docker, require_compose, require_docker};
+use crate::slow::hosts::within;
 use crate::support::conformance::{classes_of, describe, examine, paths};
 use crate::support::machine::{require_clocks, require_fuse, require_python};
 use crate::support::tribunal;
@@ -134,8 +135,9 @@ fn a_relay_across_a_cut_makes_the_run_unknown_and_a_shared_service_does_not() {
     for (front, monitors, path) in [
         ("relay back", "[]", Some("front and back")),
         ("collector x", "[]", None),
-        ("sink x", "['back']", Some("front")),
-        ("sink x", "['front']", None),
+        ("sink x", "[]", None),
+        ("relay x", "['back']", Some("front")),
+        ("relay x", "['front']", None),
     ] {
         let mut project = project(&image);
         for (name, words) in [
@@ -182,4 +184,52 @@ fn a_socket_in_a_shared_volume_is_a_way_around_a_cut() {
     }
     let (code, text) = cut_for_a_while(directory.path(), &project);
     assert_eq!(code, 0, "{text}");
+}
+
+#[test]
+fn a_socket_of_a_running_project_is_watched_and_nothing_stays_mounted() {
+    if !(can_run() && require_compose()) {
+        return;
+    }
+    let (image, directory) = (Image::make("running"), tempfile::tempdir().unwrap());
+    let directory = directory.path();
+    std::fs::write(directory.join("peer.py"), include_str!("../../own/unix_peer.py")).unwrap();
+    let mut project = project(&image);
+    project["networks"] = json!({});
+    project["volumes"] = json!({ "sockets": {} });
+    for name in ["x", "y"] {
+        let service = &mut project["services"][name];
+        service["command"] = json!([image.python, "/app/peer.py", name, "own", "/run", "/run"]);
+        service["volumes"].as_array_mut().unwrap().push("sockets:/run".into());
+    }
+    write_project(directory, &project);
+    compose(directory, &["up", "-d"]).expect("the services come up");
+    let run_during_cut = |command: &str| {
+        let program = env!("CARGO_BIN_EXE_tribunal");
+        let script = format!("sleep 2; {program} do 'cut y from x'; sleep 1; {command}");
+        tribunal(directory, &["exec", "--running-project", "--safe", "--", "sh", "-c", &script])
+    };
+    let peer = format!("label=com.docker.compose.project={}", super::project(directory));
+    let peer = docker(&["ps", "-q", "-f", &peer, "-f", "label=com.docker.compose.service=y"]);
+    let peer = peer.expect("it runs").trim().to_owned();
+    let is_watched = || {
+        let print = "print(open('/proc/self/mountinfo').read())";
+        docker(&["exec", &peer, &image.python, "-c", print]).expect("it runs").contains(" /run/s ")
+    };
+
+    let (code, text) = run_during_cut("true");
+    let is_left_by_run = is_watched();
+    let (was_watched, (code_of_killed, _)) = std::thread::scope(|scope| {
+        let killed = scope.spawn(|| run_during_cut("sleep 60"));
+        let was_watched = within(60, is_watched);
+        let mounts_directory = format!("volume={}", directory.display());
+        let controller = docker(&["ps", "-q", "-f", &mounts_directory, "-f", "name=-controller"]);
+        docker(&["kill", controller.unwrap_or_default().trim()]);
+        (was_watched, killed.join().expect("it ends"))
+    });
+    let is_left_by_killed_run = is_watched();
+    compose(directory, &["down", "--volumes", "--timeout", "0"]);
+    assert_eq!(code, 0, "{text}");
+    assert_eq!((was_watched, code_of_killed), (true, 11));
+    assert_eq!([is_left_by_run, is_left_by_killed_run], [false; 2]);
 }

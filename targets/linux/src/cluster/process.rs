@@ -223,11 +223,6 @@ pub trait Place: std::fmt::Debug + Send {
         Vec::new()
     }
 
-    /// Whether its mount namespace ends with the run, which may therefore change it.
-    fn has_own_mounts(&self) -> bool {
-        self.child().is_some()
-    }
-
     /// The process, if it is a child of ours.
     fn child(&self) -> Option<Pid> {
         None

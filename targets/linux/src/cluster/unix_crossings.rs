@@ -46,7 +46,7 @@ struct WatchedFile {
 struct Peer {
     node: NodeId,
     updates_access_time: bool,
-    /// Nothing if its mounts are not the run's to change.
+    /// Nothing if a mount is refused, or would propagate to the machine.
     lookups: Option<LookupWatch>,
 }
 
@@ -111,8 +111,7 @@ impl RealCluster {
             self.cuts_between(node, owner).next()?;
             let (path, updates_access_time) = file.path_for(process)?;
             self.socket_watch.own_paths.get(&node).filter(|own| !own.contains(&path))?;
-            let start = || LookupWatch::start(process, listing.processes[&owner], &path).ok();
-            let lookups = self.nodes[usize::from(node.0)].has_own_mounts().then(start).flatten();
+            let lookups = LookupWatch::start(process, listing.processes[&owner], &path).ok();
             Some(Peer { node, updates_access_time, lookups })
         };
         listing.processes.iter().filter_map(watch).collect()

@@ -83,14 +83,15 @@ impl LookupWatch {
     /// Watches the namespace of `process`, which must be another one than that of `owner`.
     pub(crate) fn start(process: i32, owner: i32, path: &Path) -> io::Result<Self> {
         let [namespace, of_owner] = [process, owner].map(|it| format!("/proc/{it}/ns/mnt"));
-        if fs::read_link(&namespace)? == fs::read_link(of_owner)? {
+        // Nothing that is mounted here may propagate to the machine.
+        if fs::read_link(&namespace)? == fs::read_link(of_owner)?
+            || Mounts::of(process).shares(path)
+        {
             return Err(io::ErrorKind::Unsupported.into());
         }
         let watch = Self { namespace: File::open(namespace)?, path: path.to_owned() };
         watch.run_inside(|| {
-            // Nothing that is mounted here may propagate to the machine.
             let none = None::<&str>;
-            mount(none, "/", none, MsFlags::MS_REC | MsFlags::MS_SLAVE, none)?;
             mount(Some(path), path, none, MsFlags::MS_BIND, none)?;
             match watch.expire() {
                 Ok(()) => Err(Errno::EINVAL),
@@ -104,12 +105,25 @@ impl LookupWatch {
     /// Removes the mount, and says whether it was used. It has gone if the file was removed.
     pub(crate) fn finish(self) -> bool {
         let unmount = || match self.expire() {
-            Err(Errno::EAGAIN | Errno::EBUSY) => {
-                umount2(&self.path, MntFlags::MNT_DETACH | MntFlags::UMOUNT_NOFOLLOW).map(|()| true)
-            }
+            Err(Errno::EAGAIN | Errno::EBUSY) => self.detach().map(|()| true),
             expired => expired.map(|()| false),
         };
         self.run_inside(unmount).unwrap_or(false)
+    }
+
+    /// Removes the watches that a killed controller has left in the namespace of a process.
+    pub(crate) fn remove_leftovers(process: i32) -> io::Result<()> {
+        let mounts = Mounts::of(process);
+        for path in mounts.mounted_on_themselves().filter(|it| open_socket(process, it).is_some()) {
+            let namespace = File::open(format!("/proc/{process}/ns/mnt"))?;
+            let watch = Self { namespace, path: path.to_owned() };
+            watch.run_inside(|| watch.detach())?;
+        }
+        Ok(())
+    }
+
+    fn detach(&self) -> nix::Result<()> {
+        umount2(&self.path, MntFlags::MNT_DETACH | MntFlags::UMOUNT_NOFOLLOW)
     }
 
     fn expire(&self) -> nix::Result<()> {

@@ -63,6 +63,11 @@ impl UnixSocket {
     }
 }
 
+/// Undoes what a controller that was killed during a cut has left among the mounts of a process.
+pub fn remove_socket_watches(process: i32) -> io::Result<()> {
+    LookupWatch::remove_leftovers(process)
+}
+
 /// For each socket that is held in the network of one of these processes, the key of that process,
 /// and a process that holds the socket.
 pub(crate) fn holders<K: Copy>(processes: &BTreeMap<K, i32>) -> BTreeMap<u64, (K, i32)> {

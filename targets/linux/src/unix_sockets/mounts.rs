@@ -15,10 +15,12 @@ struct Mount {
     root: PathBuf,
     point: PathBuf,
     records_access: bool,
+    /// Whether what is mounted below it appears in other namespaces.
+    is_shared: bool,
 }
 
 /// Where a file is, whoever has mounted it.
-#[derive(Debug)]
+#[derive(Debug, PartialEq)]
 pub(super) struct Location {
     device: String,
     path: PathBuf,
@@ -36,9 +38,21 @@ impl Mounts {
 
     /// `path` is absolute, and has no symbolic links.
     pub(super) fn locate(&self, path: &Path) -> Option<Location> {
-        let above = self.0.iter().filter_map(|it| Some((it, path.strip_prefix(&it.point).ok()?)));
-        let (mount, rest) = above.max_by_key(|(it, _)| it.point.components().count())?;
-        Some(Location { device: mount.device.clone(), path: joined(&mount.root, rest) })
+        locate(&self.0, path)
+    }
+
+    /// Whether a mount at this path would propagate to other namespaces.
+    pub(super) fn shares(&self, path: &Path) -> bool {
+        mount_of(&self.0, path).is_none_or(|(mount, _)| mount.is_shared)
+    }
+
+    /// The mount points that show what would be there anyway.
+    pub(super) fn mounted_on_themselves(&self) -> impl Iterator<Item = &Path> {
+        let changes_nothing = |(position, mount): &(usize, &Mount)| {
+            let [without, with] = [&self.0[..*position], &self.0[..=*position]];
+            locate(without, &mount.point) == locate(with, &mount.point)
+        };
+        self.0.iter().enumerate().filter(changes_nothing).map(|(_, it)| it.point.as_path())
     }
 
     /// The paths that may lead to a file, each with whether it records accesses.
@@ -49,10 +63,22 @@ impl Mounts {
     }
 }
 
+/// The mount that holds a path, and the rest of the path below it.
+fn mount_of<'a>(mounts: &'a [Mount], path: &'a Path) -> Option<(&'a Mount, &'a Path)> {
+    let above = mounts.iter().filter_map(|it| Some((it, path.strip_prefix(&it.point).ok()?)));
+    above.max_by_key(|(it, _)| it.point.components().count())
+}
+
+fn locate(mounts: &[Mount], path: &Path) -> Option<Location> {
+    let (mount, rest) = mount_of(mounts, path)?;
+    Some(Location { device: mount.device.clone(), path: joined(&mount.root, rest) })
+}
+
 impl Mount {
     fn parse(line: &str) -> Option<Self> {
         let (of_mount, of_file_system) = line.split_once(" - ")?;
-        let [_, _, device, root, point, options, ..] = Vec::from_iter(of_mount.split(' '))[..]
+        let [_, _, device, root, point, options, ref tags @ ..] =
+            Vec::from_iter(of_mount.split(' '))[..]
         else {
             return None;
         };
@@ -63,6 +89,7 @@ impl Mount {
             point: unescaped(point),
             records_access: WITH_ACCESS_TIMES.contains(&of_file_system.split(' ').next()?)
                 && !is_off,
+            is_shared: tags.iter().any(|it| it.starts_with("shared:")),
         })
     }
 }
@@ -94,6 +121,18 @@ mod tests {
         let file = Mounts::parse(&one).locate(Path::new("/run/my db/socket")).unwrap();
         let paths = Vec::from_iter(Mounts::parse(&other).paths_to(&file));
         assert_eq!(paths, [(PathBuf::from("/peers/a/socket"), false), ("/socket".into(), true)]);
+    }
+
+    #[test]
+    fn a_watch_is_told_from_a_socket_that_the_user_has_mounted() {
+        let mounts = Mounts::parse(
+            "1 0 0:40 / / rw - overlay overlay rw\n\
+             2 1 8:1 /volumes/a /peer rw master:1 - ext4 /dev/sda1 rw\n\
+             3 1 8:1 /volumes/a/s /socket rw shared:1 - ext4 /dev/sda1 rw\n\
+             4 2 8:1 /volumes/a/s /peer/s rw - ext4 /dev/sda1 rw",
+        );
+        assert_eq!(Vec::from_iter(mounts.mounted_on_themselves()), [Path::new("/peer/s")]);
+        assert!(mounts.shares(Path::new("/socket")) && !mounts.shares(Path::new("/peer/other")));
     }
 
     proptest::proptest! {

@@ -509,10 +509,6 @@ impl Place for Container {
         Some(self.pid).filter(|pid| *pid > 0 && self.exit.is_some())
     }
 
-    fn has_own_mounts(&self) -> bool {
-        !matches!(self.origin, Origin::Service)
-    }
-
     fn let_go(&mut self) {
         // Whoever started this process looks after it, too, and says what could not be done.
         let _ = match self.origin {

@@ -1,9 +1,8 @@
 //! What the engine of this machine grants, tried out and not guessed.
 
-use super::engine::{Engine, EngineError, copy_streams};
-use super::{bridge, end_run, image, outer};
-use serde_json::{Value, json};
-use targets_linux::{clock, disk};
+use super::engine::{Engine, EngineError};
+use super::{end_run, image, outer, task};
+use serde_json::Value;
 
 /// One piece of what runs in containers need.
 #[derive(Debug)]
@@ -75,30 +74,13 @@ fn try_out(
     what: &str,
     rights: &[&str],
 ) -> Result<String, EngineError> {
-    let mut spec = outer::sandbox(image, tag, "host");
-    spec["Entrypoint"] = json!([image::PROGRAM, "attempt", what]);
-    spec["HostConfig"]["PidMode"] = "host".into();
-    spec["HostConfig"]["CapAdd"] = json!(rights);
+    let mut spec = task::spec(image, tag, what, rights);
     // A run with somebody's services gets no disks, nor the rights that they take.
     if what != "bridge" {
         outer::let_mount_disks(engine, &mut spec);
     }
-    let id = engine.create(&format!("tribunal-{}-{what}", outer::short(tag)), &spec)?;
-    let path = format!("/containers/{id}/attach?stream=1&stdout=1&stderr=1");
-    let output = engine.send("forward the output", "POST", &path, "text/plain", &[])?;
-    let exit = engine.wait_for_next_exit(&id)?;
-    engine.act(&id, "start")?;
-    let mut said = Vec::new();
-    // What was said before the connection broke will do.
-    let _ = copy_streams(output.body, &mut said, std::io::sink());
-    let said = String::from_utf8_lossy(&said).trim().to_owned();
-    match exit.exit_code() {
-        0 => Ok(said),
-        _ => Err(EngineError::Refused {
-            what: format!("grant the required privileges ({what})"),
-            complaint: said,
-        }),
-    }
+    let name = format!("tribunal-{}-{what}", outer::short(tag));
+    task::run(engine, &name, &spec, &format!("grant the required privileges ({what})"))
 }
 
 fn sandbox(engine: &Engine, image: &str, tag: &str) -> Result<String, EngineError> {
@@ -106,18 +88,4 @@ fn sandbox(engine: &Engine, image: &str, tag: &str) -> Result<String, EngineErro
     let id = engine.create(&format!("tribunal-{}", outer::short(tag)), &spec)?;
     engine.act(&id, "start")?;
     Ok(id)
-}
-
-/// Tries one thing that a controller in a container does: to be called in such a container, in a
-/// process that ends then. Says what works.
-///
-/// # Errors
-/// What is missing.
-pub fn attempt_inside(piece: &str) -> Result<&'static str, String> {
-    match piece {
-        "bridge" => bridge::try_out().map(|()| "nftables supports bridge tables"),
-        "clock" => clock::try_out().map(|()| "the clock of a process was set"),
-        "disk" => disk::try_out().map(|()| "a disk was mounted"),
-        other => Err(format!("unknown check {other:?}")),
-    }
 }

@@ -44,6 +44,7 @@ pub mod project;
 mod recipe;
 mod relay_watch;
 mod shell;
+pub mod task;
 mod tidy;
 
 pub use host_paths::HostPaths;

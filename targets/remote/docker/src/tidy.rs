@@ -1,8 +1,8 @@
 //! Taking away what a run has made, and giving back what it has borrowed.
 
 use super::engine::{Engine, EngineError};
-use super::{CONTROLLER_LABEL, RUN_LABEL, SERVICES_LABEL, compose};
-use serde_json::Value;
+use super::{CONTROLLER_LABEL, RUN_LABEL, SERVICES_LABEL, compose, image, outer, task};
+use serde_json::{Value, json};
 use targets_core::threads;
 
 /// Removes the containers of a run, and lets services of others go on that it has killed or paused.
@@ -40,15 +40,47 @@ fn end(engine: &Engine, tag: &str, controller_last: bool) -> Result<usize, Engin
         let of_stage = found.iter().filter(|container| stage(container) == wanted);
         of_stage.map(|one| one["Id"].as_str().unwrap_or_default().to_owned()).collect()
     };
-    let removed = each(&ids(0), |id| engine.remove(id));
     let services: Vec<String> = found.iter().flat_map(borrowed).collect();
-    let given_back = each(&services, |id| compose::set_right(engine, id));
+    let mut controllers = found.iter().filter(|it| it["Labels"][CONTROLLER_LABEL].is_string());
+    let may_have_watches = services.len() > 1
+        && !controller_last
+        && controllers.any(|it| ends_by_force(engine, it["Id"].as_str().unwrap_or_default()));
+    let removed = each(&ids(0), |id| engine.remove(id));
+    let mut given_back = each(&services, |id| compose::set_right(engine, id));
+    if may_have_watches {
+        given_back = given_back.and(remove_socket_watches(engine, tag, &services));
+    }
     removed?;
     // Otherwise the sandbox is kept, for whoever tries again.
     given_back?;
     each(&ids(1), |id| engine.remove(id))?;
     each(&ids(2), |id| engine.remove(id))?;
     Ok(found.len())
+}
+
+/// Whether a controller was killed, or will be by its removal.
+fn ends_by_force(engine: &Engine, controller: &str) -> bool {
+    let Ok(known) = engine.inspect(controller) else { return false };
+    known["State"]["Running"] == true || known["State"]["ExitCode"] == 128 + nix::libc::SIGKILL
+}
+
+/// The mounts with which a cut watches shared socket files outlive a controller that is killed.
+fn remove_socket_watches(
+    engine: &Engine,
+    tag: &str,
+    services: &[String],
+) -> Result<(), EngineError> {
+    let mut processes = Vec::new();
+    for id in services {
+        processes.extend(engine.inspect_if_there(id)?.map(|it| it["State"]["Pid"].to_string()));
+    }
+    let removal = format!("{}={}", task::REMOVE_SOCKET_WATCHES, processes.join(","));
+    let capabilities = ["SYS_ADMIN", "SYS_CHROOT", "SYS_PTRACE", "DAC_OVERRIDE"];
+    let mut spec = task::spec(&image::ensure(engine)?, tag, &removal, &capabilities);
+    spec["HostConfig"]["SecurityOpt"] = json!(["apparmor=unconfined"]);
+    spec["HostConfig"]["AutoRemove"] = true.into();
+    let name = format!("tribunal-{}-cleanup", outer::short(tag));
+    task::run(engine, &name, &spec, "remove the watches of socket files").map(drop)
 }
 
 /// Does something to all of them at once; says the first error.
