@@ -162,9 +162,6 @@ pub fn start(
             start_nodes(&mut environment, true)
         })?;
     }
-    if needs(Need::Disk) || case.is_service() {
-        super::runner::disks::sync_setup(case, &mut environment)?;
-    }
     for (step, function) in case.scenarios().iter().flat_map(nemesis::scenario::Scenario::functions)
     {
         let refuse = |error| Failure::SetUp(harmless_sentence(&format!("`{step}`: {error}")));

@@ -16,7 +16,7 @@ use harness_store::crash_states::{CrashStatesFile, IMAGES, UNKNOWN_SYNC_RANGE, i
 use nemesis::scenario::Scenario;
 use reports::Warnings;
 use std::time::Instant;
-use targets_core::environment::{Disk, Environment};
+use targets_core::environment::{Disk, Environment, EnvironmentError};
 use targets_core::links::NodeId;
 use targets_core::persistence::{CrashReport, DiskOptions, DiskReply, DiskRequest, PowerFailures};
 use targets_core::secrets::mask;
@@ -72,19 +72,10 @@ pub(crate) fn configure(
     Ok(())
 }
 
-/// Makes the setup durable, for a service, an opening or a hunt. Test fixtures often create their
-/// databases without syncing, and a power failure at that moment says nothing about the system.
-pub(crate) fn sync_setup(
-    case: &TestCase,
-    environment: &mut dyn Environment,
-) -> Result<(), Failure> {
-    if !case.has_durable_setup() {
-        return Ok(());
-    }
-    (0..environment.nodes())
-        .map(NodeId)
-        .try_for_each(|node| environment.ask_disks(node, DiskRequest::Sync).map(drop))
-        .map_err(|error| Failure::SetUp(error.to_string()))
+/// Makes everything durable that the nodes have written so far.
+pub(super) fn sync_all(environment: &mut dyn Environment) -> Result<(), EnvironmentError> {
+    let mut nodes = (0..environment.nodes()).map(NodeId);
+    nodes.try_for_each(|node| environment.ask_disks(node, DiskRequest::Sync).map(drop))
 }
 
 /// Stores what the power failures of a run have left, if it had any.

@@ -21,8 +21,8 @@ use std::sync::{Arc, mpsc};
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 use targets_core::connections::Call;
-use targets_core::environment::Environment;
 use targets_core::environment::FaultFacts;
+use targets_core::environment::{Environment, EnvironmentError};
 use targets_core::inspection::Evaluation;
 
 use tokio::sync::oneshot;
@@ -44,6 +44,7 @@ const SLOW_UNDO: Duration = Duration::from_secs(2);
 
 /// What the driver wants.
 enum Order {
+    SyncDisks(oneshot::Sender<Result<(), EnvironmentError>>),
     /// The main phase begins.
     Start(Instant),
     NoteStop,
@@ -67,10 +68,9 @@ type Records = (Vec<Evaluation>, Vec<AuditStep>, Option<Vec<Call>>);
 struct Signals {
     is_ended: AtomicBool,
     is_near_fault: AtomicBool,
-    needs_more_time: AtomicBool,
-    is_auditing: AtomicBool,
+    has_untried_faults: AtomicBool,
     awaits_service: AtomicBool,
-    is_behind_schedule: AtomicBool,
+    has_unfinished_step: AtomicBool,
     is_quiet: AtomicBool,
     service: Mutex<Option<ServiceReport>>,
 }
@@ -122,14 +122,11 @@ impl NemesisThread {
     }
 
     pub(super) fn needs_overtime(&self, overtime: Overtime) -> bool {
-        let is_set = |signal: &AtomicBool| signal.load(Ordering::Relaxed) && !self.is_ended();
-        match overtime {
-            Overtime::UnfinishedStep => {
-                self.signals.is_auditing.load(Ordering::Relaxed)
-                    || is_set(&self.signals.is_behind_schedule)
-            }
-            Overtime::UntriedFaults => is_set(&self.signals.needs_more_time),
-        }
+        let signal = match overtime {
+            Overtime::UnfinishedStep => &self.signals.has_unfinished_step,
+            Overtime::UntriedFaults => &self.signals.has_untried_faults,
+        };
+        signal.load(Ordering::Relaxed)
     }
 
     /// See [`Engine::awaits_service`].
@@ -147,6 +144,11 @@ impl NemesisThread {
         if previous.is_none_or(|it| it.served_ms != report.served_ms) {
             self.thread.thread().unpark();
         }
+    }
+
+    pub(super) async fn sync_disks(&self) -> Result<(), EnvironmentError> {
+        // A thread that is gone has panicked; joining it says so.
+        self.ask(Order::SyncDisks).await.unwrap_or(Ok(()))
     }
 
     /// The main phase begins now.
@@ -244,6 +246,9 @@ fn follow<E: Environment>(
         // Orders and the news of nodes end the wait.
         std::thread::park_timeout(idle.clamp(POLL, EXIT_POLL));
         match orders.try_recv() {
+            Ok(Order::SyncDisks(answer)) => {
+                let _ = answer.send(super::disks::sync_all(engine.environment_mut()));
+            }
             Ok(Order::Start(at)) => main_start = Some(at),
             Ok(Order::NoteStop) => engine.note_stop(),
             Ok(Order::ResumeRequests) => engine.resume_requests(),
@@ -322,10 +327,12 @@ fn follow<E: Environment>(
         for (number, result) in engine.take_finished_requests() {
             let _ = requests.remove(&number).map(|answer| answer.send((result, engine.status())));
         }
-        signals.needs_more_time.store(engine.needs_more_time(), Ordering::Relaxed);
-        let is_behind = engine.makes_up_for_boots() || engine.has_unfinished_upgrade();
-        signals.is_behind_schedule.store(is_behind, Ordering::Relaxed);
-        signals.is_auditing.store(engine.is_auditing(), Ordering::Relaxed);
+        for (signal, overtime) in [
+            (&signals.has_unfinished_step, Overtime::UnfinishedStep),
+            (&signals.has_untried_faults, Overtime::UntriedFaults),
+        ] {
+            signal.store(overtime.is_needed_by(&engine), Ordering::Relaxed);
+        }
         signals.awaits_service.store(engine.awaits_service(), Ordering::Relaxed);
         signals.is_quiet.store(engine.is_quiet(), Ordering::Relaxed);
         signals.is_ended.store(engine.is_ended(), Ordering::Relaxed);

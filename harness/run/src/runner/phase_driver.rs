@@ -3,10 +3,12 @@
 use super::first_queries::FirstQueries;
 use super::recorder::Recorder;
 use super::scheduler::Scheduler;
+use nemesis::engine::Engine;
 use nemesis::engine::WorkerActivity;
 use nemesis::scenario::Scenario;
 use std::time::Duration;
 use targets_core::child_exits::ChildExit;
+use targets_core::environment::{Environment, EnvironmentError};
 use targets_core::inspection::{CommandResult, Query};
 use targets_core::links::NodeId;
 
@@ -16,6 +18,18 @@ pub(super) enum Overtime {
     /// An audit step or the boot of a host is not over.
     UnfinishedStep,
     UntriedFaults,
+}
+
+impl Overtime {
+    pub(super) fn is_needed_by(self, engine: &Engine<impl Environment>) -> bool {
+        match self {
+            Self::UnfinishedStep => {
+                let is_behind = engine.makes_up_for_boots() || engine.has_unfinished_upgrade();
+                engine.is_auditing() || is_behind && !engine.is_ended()
+            }
+            Self::UntriedFaults => engine.needs_more_time() && !engine.is_ended(),
+        }
+    }
 }
 
 /// Connects a scheduler and a recorder to clients, faults and a clock. Whatever the cluster reports
@@ -41,6 +55,8 @@ pub(super) trait PhaseDriver {
 
     /// The last moment at which the clock may be reset.
     fn end_baseline(&mut self) {}
+
+    async fn sync_disks(&mut self) -> Result<(), EnvironmentError>;
 
     async fn start_faults(&mut self, first: &FirstQueries);
 

@@ -12,10 +12,12 @@ use super::roll_call::RollCaller;
 use super::scheduler::Scheduler;
 use super::service_watch::AUDIT_OVERTIME;
 use super::views::Views;
+use crate::verdict::records::Doubt;
 use checkers::audit::RollCall;
 use checkers_core::crashes;
 use checkers_core::history::History;
 use checkers_core::history::notes::{Note, Phase};
+use checkers_core::reason::Reason;
 use checkers_core::service::Record;
 use harness_case::TestCase;
 use std::time::Duration;
@@ -88,6 +90,19 @@ impl<D: PhaseDriver> Run<'_, D> {
         }
         self.record(self.case.supervised(&Default::default()));
         self.record(self.case.checks().stops_on_skew.then_some(crashes::StopsOnSkew {}));
+        if self.case.has_durable_setup() {
+            self.sync_setup().await;
+        }
+    }
+
+    /// Test fixtures often create their databases without syncing, and a power failure that loses
+    /// them says nothing about the system. The first election and the first clients write too.
+    async fn sync_setup(&mut self) {
+        let failure = self.driver.sync_disks().await.err();
+        self.record(failure.map(|error| Doubt {
+            reason: Reason::ResourceShortage,
+            why: format!("the setup could not be made durable ({error})"),
+        }));
     }
 
     async fn run_main_phase(&mut self, first: &FirstQueries) {

@@ -22,6 +22,7 @@ use std::sync::mpsc::TryRecvError;
 use std::time::Duration;
 use targets_core::child_exits::ChildExit;
 use targets_core::client::Client;
+use targets_core::environment::EnvironmentError;
 use targets_core::inspection::{CommandResult, Query, StartQuery};
 use targets_core::links::NodeId;
 use targets_linux::child_watch::ChildWatch;
@@ -146,6 +147,10 @@ impl<C: Client> PhaseDriver for RealDriver<'_, C> {
                 results => return Some(results.unwrap_or_default()),
             }
         }
+    }
+
+    async fn sync_disks(&mut self) -> Result<(), EnvironmentError> {
+        self.nemesis.sync_disks().await
     }
 
     async fn start_faults(&mut self, first: &FirstQueries) {

@@ -42,6 +42,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::sync::mpsc::TryRecvError;
 use std::time::Duration;
+use targets_core::environment::EnvironmentError;
 use targets_core::environment::{NodeEvent, NodeNews};
 use targets_core::events::EventHub;
 use targets_core::inspection::{CommandResult, Query};
@@ -188,7 +189,6 @@ fn simulate(
         }
         None => (bring_up(&mut *world, case.target.elects)?, None),
     };
-    disks::sync_setup(case, &mut world)?;
     let start_ns = world.now_ns();
     let stream = case.seed.stream("nemesis engine");
     let ledger = Ledger::in_memory();
@@ -223,7 +223,7 @@ fn simulate(
         case,
         inspection,
         service: ServiceWatch::new(case),
-        is_in_overtime: false,
+        overtime: None,
         branches: Branches::of(case)?,
         healed: true,
         // A turn of a protocol takes microseconds, and one of a program far longer.
@@ -319,8 +319,8 @@ struct Stage<'a> {
     /// When each thread that pauses before a retry sends it.
     paused: BTreeSet<(u64, u32)>,
     service: ServiceWatch,
-    /// Whether the main phase goes on only for an audit step.
-    is_in_overtime: bool,
+    /// Why the main phase goes on after its time.
+    overtime: Option<Overtime>,
     branches: Branches,
     healed: bool,
     /// The run's time at which everything stops as it is.
@@ -386,18 +386,21 @@ impl PhaseDriver for Stage<'_> {
         }
     }
 
+    async fn sync_disks(&mut self) -> Result<(), EnvironmentError> {
+        disks::sync_all(self.engine.environment_mut())
+    }
+
     async fn start_faults(&mut self, _: &FirstQueries) {
         self.poll();
     }
 
     async fn operate_under_faults(&mut self, overtime: Option<Overtime>) {
-        self.is_in_overtime = overtime.is_some();
+        self.overtime = overtime;
         self.run_clients(Some(self.case.spec.time));
     }
 
     fn needs_overtime(&self, overtime: Overtime) -> bool {
-        // Simulated plans do not adapt, so that a seed keeps its run.
-        overtime == Overtime::UnfinishedStep && self.engine.is_auditing()
+        overtime.is_needed_by(&self.engine)
     }
 
     async fn wait_for_faults(&mut self, until_ms: u64) {
@@ -500,7 +503,8 @@ impl Stage<'_> {
                 self.scheduler.pause(now_ns);
             }
             let is_ended = length.is_some()
-                && (self.engine.is_ended() || self.is_in_overtime && !self.engine.is_auditing());
+                && (self.engine.is_ended()
+                    || self.overtime.is_some_and(|it| !self.needs_overtime(it)));
             match if is_ended { self.scheduler.done() } else { self.scheduler.next(now_ns) } {
                 NextStep::Done => return,
                 NextStep::Invoke { thread, process, node, op } => {

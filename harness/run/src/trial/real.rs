@@ -209,7 +209,7 @@ impl RealTrial<'_> {
         }
         // The times of scripted operations fit the plan as it is.
         if self.case.operations.is_none() {
-            engine.adapt(adaptation(self.case, self.site, self.needs(Need::Disk)));
+            engine.adapt(adaptation(self.case, self.site));
         }
 
         let (sender, reports) = unbounded_channel();
@@ -482,7 +482,7 @@ fn in_network<T: Send>(
     })
 }
 
-fn adaptation(case: &TestCase, site: &Site, has_disks: bool) -> Adaptation {
+fn adaptation(case: &TestCase, site: &Site) -> Adaptation {
     let (args, mut adaptation) = (&case.spec, Adaptation::default());
     adaptation.offered.clone_from(&case.faults);
     adaptation.offered.retain(|entry| site.why_not(entry).is_none());
@@ -498,9 +498,6 @@ fn adaptation(case: &TestCase, site: &Site, has_disks: bool) -> Adaptation {
             Some(rate.map_or(WORK_MAX, |rate| (u64::from(rate) / 4).clamp(1, WORK_MAX)));
     }
     adaptation.opening_ms = case.opening_ms();
-    // The first election and the first clients write files after the nodes are ready.
-    adaptation.syncs_at_start =
-        case.has_durable_setup() && has_disks && (args.opening || !case.is_service());
     adaptation
 }
 

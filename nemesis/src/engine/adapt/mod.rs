@@ -25,7 +25,6 @@ use target::Obstacle;
 use targets_core::environment::Environment;
 use targets_core::environment::FaultFacts;
 use targets_core::links::{Endpoint, NodeId};
-use targets_core::persistence::DiskRequest;
 use targets_core::vec_map::VecMap;
 
 /// After so many attempts without effect, a kind loses its priority.
@@ -54,8 +53,6 @@ pub struct Adaptation {
     pub work_between_faults: Option<u64>,
     /// The faults that are planned to begin before this time run one at a time, in their order.
     pub opening_ms: u64,
-    /// Whether the disks are synced when the main phase begins.
-    pub syncs_at_start: bool,
 }
 
 /// A random fault that has not begun.
@@ -198,12 +195,6 @@ impl<E: Environment> Engine<E> {
 
 impl Schedule {
     pub(super) fn begin_poll(&mut self, cluster: &mut Cluster, now_ms: u64) {
-        if std::mem::take(&mut self.settings.syncs_at_start) {
-            for node in (0..cluster.environment.nodes()).map(NodeId) {
-                // The same request has succeeded when the nodes were started.
-                let _ = cluster.environment.ask_disks(node, DiskRequest::Sync);
-            }
-        }
         let gap_ms = now_ms.saturating_sub(cluster.now_ms);
         cluster.speed.iter_mut().for_each(|speed| speed.begin_poll(gap_ms));
         self.boot_ms += if cluster.is_any_booting() { gap_ms } else { 0 };
