@@ -9,7 +9,8 @@ use crate::execution::triage::{Triage, repeat_with_weaker_faults, triage};
 use crate::findings::finding::Finding;
 use crate::findings::rate::Rate;
 use crate::state::journal::Journal;
-use crate::strategies::explore::LossControl;
+use crate::strategies::explore::{WHOLE_CONTROL_RUNS, due_effects, make_control_run};
+use harness_case::CaseDraft;
 use harness_config::exit::Ending;
 use harness_config::terminal::screen::harmless_sentence;
 
@@ -23,19 +24,28 @@ impl Search<'_> {
         findings.iter_mut().for_each(|finding| self.attribute(finding, observed));
         if let [finding] = &findings[..]
             && finding.rate.failed < finding.rate.runs
-            && self.lacks_effects_without_fault(observed)
+            && let Some(repetition) = self.repeat_if_effects_vary(observed)
         {
-            LossControl::withdraw_loss(observed);
-            findings.clear();
+            *observed = repetition;
+            return self.examine(observed);
         }
         findings
     }
 
-    /// Whether the test of an exploration at times has as few effects when there is no fault.
-    fn lacks_effects_without_fault(&self, failed: &Observation) -> bool {
-        let Some(control) = LossControl::of(failed) else { return false };
-        let runs = std::iter::repeat_with(|| self.runner.repeat(&control.case, &|| false));
-        runs.take(LossControl::RUNS_MAX).map_while(Result::ok).any(|it| control.lacks_effects(&it))
+    /// If an explored test at times has too few effects without a fault as well, repeats the attempt
+    /// that seems to have lost one, and expects no number of them.
+    fn repeat_if_effects_vary(&self, failed: &Observation) -> Option<Observation> {
+        let effects = failed.new_effects().filter(|it| it.is_short() && it.duplicate.is_none())?;
+        let mut attempt = CaseDraft { system: failed.case.system, spec: failed.case.spec.clone() };
+        let mut control = attempt.clone();
+        let baseline = attempt.spec.baseline.as_mut()?;
+        make_control_run(&mut control.spec, baseline.has_body, None);
+        let control = control.resolve().ok()?;
+        let runs = std::iter::repeat_with(|| self.runner.repeat(&control, &|| false));
+        let runs = runs.take(WHOLE_CONTROL_RUNS).map_while(Result::ok);
+        runs.filter_map(|it| due_effects(&it)).find(|due| *due < effects.expected)?;
+        (baseline.effects, baseline.last_line, baseline.effects_until_line) = (0, 0, 0);
+        self.runner.repeat_to_the_end(&attempt.resolve().ok()?).ok()
     }
 
     /// Does the further runs that decide which finding a failure belongs to.

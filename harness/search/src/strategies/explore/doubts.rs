@@ -12,6 +12,11 @@ impl Exploration {
         let result = observed.attempt.clone().unwrap_or_default();
         let AttemptResult { body, test, was_hit, is_hang_forbidden, .. } = &result;
         let effects = observed.new_effects().cloned().unwrap_or_default();
+        // Control runs have shown that the number varies, so the attempt did not check it.
+        let is_uncounted = observed.case.spec.baseline.as_ref().is_some_and(|it| it.effects == 0);
+        if is_uncounted && std::mem::take(&mut self.baseline.effects) > 0 {
+            self.limits.push(summary::VARYING_EFFECTS.to_owned());
+        }
         let attempt = &mut self.attempts[position];
         (attempt.was_aborted, attempt.outcome) = (result.was_aborted, test.clone());
         attempt.outcome.stack.clear();
@@ -68,9 +73,6 @@ impl Exploration {
             || body.may_be_flaky
             || body.has_lost_process && body.same_fixtures == Some(SameFixtures::Stuck);
         attempt.has_lasting_doubt |= is_lasting;
-        if why == summary::VARYING_EFFECTS && std::mem::take(&mut self.baseline.effects) > 0 {
-            self.limits.push(why.clone());
-        }
         if is_final || is_lasting {
             self.gap.get_or_insert_with(|| summary::without_result(&attempt.step, why));
         }

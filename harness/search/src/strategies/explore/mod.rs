@@ -5,16 +5,15 @@
 //! fault, on a fresh cluster. Later rounds repeat the attempts without a result, try the calls that
 //! only those have shown, and confirm that data which makes the test fail was left by the service.
 
+mod control_runs;
 mod doubts;
-mod partial_runs;
 mod pipelines;
 mod plan;
 mod steps;
 mod summary;
-mod varying_effects;
 mod varying_names;
 
-pub(crate) use varying_effects::LossControl;
+pub(crate) use control_runs::{WHOLE_CONTROL_RUNS, due_effects, make_control_run};
 
 use super::{Knowledge, Proposal, Strategy};
 use crate::analysis::observation::Observation;
@@ -24,13 +23,13 @@ use crate::space::calls;
 use checkers_core::reason::Reason;
 use checkers_core::service::calls::{Call, Calls};
 use checkers_core::service::exploration::{AttemptResult, Recovery, TestOutcome};
+use control_runs::PartialRun;
 use harness_case::CaseDraft;
 use harness_config::checks::{CheckSetting, FIXTURE_RECOVERY};
 use harness_config::exit::Failure;
 use harness_config::values::{AttemptMode, Baseline};
 use harness_run::executor::outcome::CaseOutcome;
 use nemesis::registry::FaultSelection;
-use partial_runs::PartialRun;
 use pipelines::Pipelines;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
@@ -196,8 +195,7 @@ impl Strategy for Explorer {
             ..Baseline::default()
         });
         if let Some(last_line) = exploration.begin_partial_run() {
-            spec.baseline = Some(Baseline { has_body: true, last_line, ..Baseline::default() });
-            spec.attempt = Some(AttemptMode::Once);
+            make_control_run(spec, true, Some(last_line));
         } else if let Some(scenario) = exploration.pipelines.begin_run() {
             (spec.scenario, spec.attempt) = (Some(scenario), Some(AttemptMode::Once));
             let has_body = exploration.baseline.has_body;

@@ -1,12 +1,34 @@
-//! A test that fails early never makes its later writes, so fewer effects need not be a loss. A
-//! *partial run* counts the effects that are due: it has no fault, and ends after the same line.
-//! Pure.
+//! Fewer effects than in the baseline need not be a loss. A test that fails early never makes its
+//! later writes, and one that draws its data at random may have had equal baselines by chance. A
+//! *control run* has no fault, and counts the effects that are due. The attempt is then repeated
+//! with that number. Pure.
 
 use super::{Exploration, State, TRIES_MAX, summary};
 use crate::analysis::observation::Observation;
+use crate::space::baseline::BASELINE_STEP;
 use checkers_core::service::exploration::TestEnd;
+use harness_config::CaseSpec;
+use harness_config::values::{AttemptMode, Baseline};
 use serde::{Deserialize, Serialize};
 
+/// Enough to notice, nine times in ten, a test that has fewer effects in one run of nine.
+pub(crate) const WHOLE_CONTROL_RUNS: usize = 20;
+
+/// Makes a control run of a case. It ends after `last_line`, or else with the test.
+pub(crate) fn make_control_run(spec: &mut CaseSpec, has_body: bool, last_line: Option<u32>) {
+    spec.scenario = Some(BASELINE_STEP.to_owned());
+    spec.attempt = Some(AttemptMode::Once);
+    let last_line = last_line.unwrap_or(0);
+    spec.baseline = Some(Baseline { has_body, last_line, ..Baseline::default() });
+}
+
+/// The number of effects that a control run shows to be due; nothing if it has failed.
+pub(crate) fn due_effects(control: &Observation) -> Option<u64> {
+    let has_passed = control.attempt.as_ref().is_some_and(|it| it.test.end == TestEnd::Passed);
+    control.new_effects().filter(|it| has_passed && it.doubt.is_none()).map(|it| it.count)
+}
+
+/// A control run that ends after some line.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub(super) enum PartialRun {
@@ -25,10 +47,7 @@ impl Exploration {
     }
 
     pub(super) fn end_partial_run(&mut self, line: u32, observed: &Observation) {
-        let has_passed = observed.attempt.as_ref().is_some_and(|it| it.test.end == TestEnd::Passed);
-        let count = observed.new_effects().filter(|it| has_passed && it.doubt.is_none());
-        let count = count.map(|it| it.count);
-        self.partial_runs.insert(line, PartialRun::Ended(count));
+        self.partial_runs.insert(line, PartialRun::Ended(due_effects(observed)));
     }
 
     /// Repeats the steps that had all the effects of their partial runs, and gives up on the
