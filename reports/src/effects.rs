@@ -2,7 +2,6 @@
 
 use crate::happenings::{Effect, Fault};
 pub(crate) use checkers_core::history::fault_action::FaultKind as Kind;
-use checkers_core::history::format_1::fault_text;
 
 pub(crate) const STANDARD_KINDS: [Kind; 7] = [
     Kind::Partition,
@@ -47,10 +46,7 @@ impl Effects {
         let positions = |names: &[String]| -> Vec<usize> {
             names.iter().filter_map(|name| nodes.iter().position(|node| node == name)).collect()
         };
-        let action = fault
-            .action
-            .clone()
-            .unwrap_or_else(|| fault_text::action(&fault.asked, &fault.observed, nodes));
+        let action = fault.action(nodes);
         let (kind, has_unrecorded_steps) = (action.kind, action.has_unrecorded_steps);
         let (mut down, paused) = (positions(&fault.killed), positions(&fault.paused));
         if action.stops_nodes && fault.effect == Effect::Installed {

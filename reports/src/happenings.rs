@@ -3,7 +3,6 @@
 use crate::text;
 use checkers_core::history::History;
 use checkers_core::history::fault_action::FaultAction;
-use checkers_core::history::format_1::fault_text;
 use checkers_core::history::model::{ClockJump, FaultSpan};
 use checkers_core::history::notes::Phase;
 use checkers_core::service::Record;
@@ -28,8 +27,8 @@ pub(crate) struct Fault {
     pub(crate) asked: String,
     pub(crate) observed: String,
     pub(crate) seen: String,
-    /// Nothing if a release before 0.2.0 recorded it.
-    pub(crate) action: Option<FaultAction>,
+    /// Its texts are not yet printable.
+    span: FaultSpan,
     /// The nodes that it was seen to kill, and to pause.
     pub(crate) killed: Vec<String>,
     pub(crate) paused: Vec<String>,
@@ -44,8 +43,6 @@ pub(crate) struct Fault {
 
 impl Fault {
     fn new(span: &FaultSpan) -> Self {
-        let by_text = || fault_text::is_gradual(&span.name, &span.request.text, &span.result);
-        let is_gradual = span.action.as_ref().map_or_else(by_text, |action| action.is_gradual);
         let names = |nodes: &[String]| nodes.iter().map(|node| text::bounded(node, 40)).collect();
         let hits = span.heal().into_iter().flat_map(|undo| &undo.hits);
         Self {
@@ -54,7 +51,7 @@ impl Fault {
             asked: text::plain(&span.request.text),
             observed: text::plain(&span.result),
             seen: text::plain(&text::of_json(&span.evidence)),
-            action: span.action.clone().map(printable_action),
+            span: span.clone(),
             killed: names(&span.killed),
             paused: names(&span.paused),
             hits: hits.map(|(time_ns, how)| (*time_ns, text::plain(how))).collect(),
@@ -64,9 +61,24 @@ impl Fault {
                 Some(undo) if undo.is_healed => Undo::Healed(text::plain(&undo.text)),
                 Some(undo) => Undo::Failed(text::plain(&undo.text)),
             },
-            start_ns: span.applied.filter(|_| !is_gradual).unwrap_or(span.began).time_ns,
+            start_ns: span.applied.filter(|_| !span.is_gradual()).unwrap_or(span.began).time_ns,
             end_ns: span.ended.map(|at| at.time_ns),
         }
+    }
+
+    pub(crate) fn action(&self, nodes: &[String]) -> FaultAction {
+        printable_action(self.span.described_action(nodes))
+    }
+
+    /// Nothing if the history has only its description. Its texts are not yet printable.
+    pub(crate) fn recorded_action(&self) -> Option<&FaultAction> {
+        self.span.action.as_ref()
+    }
+
+    /// The nodes of both sides; nothing if it has none: a ring, a bridge, a single direction.
+    pub(crate) fn sides(&self) -> Option<[Vec<String>; 2]> {
+        let printable = |side: Vec<String>| side.iter().map(|it| text::bounded(it, 40)).collect();
+        self.span.sides().map(|sides| sides.map(printable))
     }
 
     /// The time in which it was (or may have been) in force; nothing if it never was.

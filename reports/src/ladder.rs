@@ -14,7 +14,6 @@
 
 use crate::text;
 use askama::Template;
-use checkers_core::history::format_1::fault_text;
 use checkers_core::verdict::{AnomalyEvidence, EvidenceEdge, EvidenceOp, FoundAnomaly};
 use checkers_transactions::explain::{op_name, plain};
 use std::fmt::Write as _;
@@ -377,7 +376,8 @@ fn measured(evidence: &AnomalyEvidence, at: usize) -> TxnBox {
     let line = |text: String| Line { y: 0.0, text };
     let mut lines: Vec<Line> =
         shown.iter().map(|mop| line(text::bounded(&mop.text, LINE_CHARS_MAX))).collect();
-    lines.extend(fault_text::omitted_mops(&op.text).map(|count| line(format!("and {count} more"))));
+    let omitted = evidence.omitted_mops.get(at).filter(|count| **count > 0);
+    lines.extend(omitted.map(|count| line(format!("and {count} more"))));
     let outcome = if op.outcome == "ok" { String::new() } else { format!(" ({})", op.outcome) };
     let name = format!("{}{}", op_name(op), text::bounded(&outcome, 12));
     let longest = lines.iter().map(|line| line.text.chars().count()).max().unwrap_or(0);
@@ -540,6 +540,7 @@ mod tests {
             not: Vec::new(),
             also_not: Vec::new(),
             may_hold: Vec::new(),
+            omitted_mops: Vec::new(),
             mops: lines.iter().map(|count| (0..*count as u32).map(mop).collect()).collect(),
             ops,
             sentence: String::new(),

@@ -7,10 +7,9 @@
 //!     n2 n3    reads 58 of 60    changes 35 of 40   nothing old was read
 //! ```
 
-use crate::happenings::{Effect, Fault, Happenings};
+use crate::happenings::{Effect, Happenings};
 use crate::operations::{Operation, Operations, Outcome};
 use crate::text;
-use checkers_core::history::format_1::fault_text;
 use checkers_core::history::{Symbol, Value};
 use rustc_hash::FxHashMap;
 
@@ -42,7 +41,7 @@ pub(crate) struct Sides {
 impl Sides {
     pub(crate) fn of(operations: &Operations<'_>, happenings: &Happenings) -> Self {
         let cuts = happenings.faults.iter().filter(|fault| fault.effect == Effect::Installed);
-        let cuts: Vec<_> = cuts.filter_map(|fault| Some((fault, sides(fault)?))).collect();
+        let cuts: Vec<_> = cuts.filter_map(|fault| Some((fault, fault.sides()?))).collect();
         if cuts.is_empty() {
             return Self::default();
         }
@@ -60,11 +59,6 @@ impl Sides {
         }
         found
     }
-}
-
-/// The nodes of both sides; nothing if the fault has none: a ring, a bridge, a single direction.
-fn sides(fault: &Fault) -> Option<[Vec<String>; 2]> {
-    fault.action.as_ref().map_or_else(|| fault_text::sides(&fault.asked), |it| it.sides.clone())
 }
 
 fn side(

@@ -182,7 +182,7 @@ impl Builder<'_> {
     fn settings(&self, cluster: &Cluster<'_>, node: &String) -> Vec<StripRow> {
         let mut settings = std::collections::BTreeMap::new();
         for Injected { fault, start_ns, .. } in &cluster.faults {
-            let Some(action) = &fault.action else { continue };
+            let Some(action) = fault.recorded_action() else { continue };
             if let Some(change) = action.setting.as_ref().filter(|it| it.used_by.contains(node)) {
                 let values = settings.entry(&change.name).or_insert(vec![(0, &change.from)]);
                 values.extend(action.nodes.contains(node).then_some((*start_ns, &change.to)));

@@ -243,6 +243,7 @@ fn hostile_anomalies(text: &str, other: &Judgement) -> Judgement {
         also_not: vec![words()],
         may_hold: vec![words()],
         ops: evidence.ops().to_vec(),
+        omitted_mops: Vec::new(),
         mops: vec![vec![EvidenceMop { place: 7, text: words() }; 3]],
         sentence: words(),
     });

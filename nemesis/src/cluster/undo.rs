@@ -288,7 +288,8 @@ impl Cluster<'_> {
             hinders: Some(hinders),
             keeps_crashing: self.restarts_crashed()
                 && left.iter().any(|node| self.keeps_crashing(*node)),
-            restart_command_failed: left.iter().any(|node| self[*node].has_restart_command_failed),
+            restart_command_failed: (!left.is_empty())
+                .then(|| left.iter().any(|node| self[*node].has_restart_command_failed)),
             held_ms: self.restarts_crashed().then_some(held_ms),
             ..FaultFacts::default()
         };

@@ -32,9 +32,9 @@ pub struct FaultFacts {
     pub hinders: Option<bool>,
     #[serde(deserialize_with = "or_default", skip_serializing_if = "Not::not")]
     pub keeps_crashing: bool,
-    /// The operator's command has failed, which may be mistyped.
-    #[serde(deserialize_with = "or_default", skip_serializing_if = "Not::not")]
-    pub restart_command_failed: bool,
+    /// The operator's command has failed, which may be mistyped. Nothing if all nodes serve.
+    #[serde(deserialize_with = "or_default", skip_serializing_if = "Option::is_none")]
+    pub restart_command_failed: Option<bool>,
     /// How long the fault lasted until its undo began.
     #[serde(deserialize_with = "or_default", skip_serializing_if = "Option::is_none")]
     pub held_ms: Option<u64>,

@@ -160,7 +160,11 @@ impl Note {
                 ("status", json(serde_json::to_value(status)), Some(node))
             }
             Self::Reached { node, place } => {
-                ("reached", Datum::Json(Box::new(place.clone().into())), Some(node))
+                let value = match format_1::is_reserved_place(place) {
+                    true => serde_json::json!({ "place": place }),
+                    false => place.as_str().into(),
+                };
+                ("reached", Datum::Json(Box::new(value)), Some(node))
             }
         };
         Event {
@@ -200,13 +204,13 @@ impl Note {
                 let status = serde_json::from_value(datum().to_json()).ok()?;
                 Some(Self::Status { node: node()?, status })
             }
-            "reached" => {
-                let serde_json::Value::String(place) = datum().to_json() else { return None };
-                Some(match format_1::status_of_place(&place) {
-                    Some(status) => Self::Status { node: node()?, status },
-                    None => Self::Reached { node: node()?, place },
-                })
-            }
+            "reached" => match datum().to_json() {
+                serde_json::Value::String(place) => Some(format_1::note_of_place(node()?, place)),
+                fields => Some(Self::Reached {
+                    node: node()?,
+                    place: fields["place"].as_str()?.to_owned(),
+                }),
+            },
             _ => None,
         }
     }

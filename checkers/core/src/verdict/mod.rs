@@ -410,6 +410,9 @@ pub struct AnomalyEvidence {
     /// Their micro-operations, for each of them; of a long transaction those that matter here.
     #[serde(default)]
     pub mops: Vec<Vec<EvidenceMop>>,
+    /// For each of them, how many micro-operations are left out. Empty if none are.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub omitted_mops: Vec<usize>,
     /// One sentence: what the first of them is.
     pub sentence: String,
 }

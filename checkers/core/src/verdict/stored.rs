@@ -1,6 +1,7 @@
 //! A judgement as JSON, in format 1.
 
 use super::{Evidence, Exemption, Judgement, STRONGEST_HELD, Verdict, reported};
+use crate::history::format_1;
 use crate::reason::{Reason, Reasons};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use std::borrow::Cow;
@@ -82,7 +83,11 @@ impl<'de> Deserialize<'de> for Judgement {
                 (Verdict::Unknown { reasons, why: why.into_owned() }, None)
             }
             StoredVerdict::Invalid { evidence } => {
-                (Verdict::Invalid { evidence: Box::new(evidence.into_owned()) }, None)
+                let mut evidence = Box::new(evidence.into_owned());
+                if let Evidence::Anomalies(anomalies) = &mut *evidence {
+                    format_1::count_omitted_mops(anomalies);
+                }
+                (Verdict::Invalid { evidence }, None)
             }
         };
         let violated = take(VIOLATED);

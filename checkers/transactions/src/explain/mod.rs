@@ -99,9 +99,12 @@ pub fn evidence(
     let position: BTreeMap<TxnId, usize> =
         wanted.keys().enumerate().map(|(position, (_, id))| (*id, position)).collect();
     let shown = wanted.iter().map(|((_, id), wanted)| (*id, words::mops(table, *id, wanted)));
-    let (ops, mops) = shown
+    let (ops, mops): (_, Vec<_>) = shown
         .map(|(id, mops)| (op(table, id, words::line(&mops, table.mops(id).len())), mops))
         .unzip();
+    let omitted =
+        wanted.keys().zip(&mops).map(|((_, id), shown)| table.mops(*id).len() - shown.len());
+    let omitted_mops = Some(Vec::from_iter(omitted)).filter(|it| it.iter().any(|count| *count > 0));
     let sentence = headline(&drafts, &types, left_out);
     let names = |models: super::lattice::Models| {
         models.iter().map(|model| model.name().to_owned()).collect()
@@ -114,6 +117,7 @@ pub fn evidence(
         may_hold: names(boundary.may_hold),
         ops,
         mops,
+        omitted_mops: omitted_mops.unwrap_or_default(),
         sentence,
     }
 }

@@ -608,6 +608,7 @@ mod tests {
             may_hold: vec!["snapshot-isolation".into()],
             ops: (0..txns).map(op).collect(),
             mops: Vec::new(),
+            omitted_mops: Vec::new(),
             sentence: sentence.into(),
         })
     }

@@ -3,13 +3,8 @@
 
 use crate::history::fault_action::{FaultAction, FaultKind};
 
-/// How many micro-operations evidence omits. Its released type has no field for that.
-pub fn omitted_mops(text: &str) -> Option<usize> {
-    text.strip_suffix(" more)")?.rsplit_once(" (and ")?.1.parse().ok()
-}
-
 /// What a fault did, from the texts of its request and its effect.
-pub fn action(asked: &str, observed: &str, nodes: &[String]) -> FaultAction {
+pub(crate) fn action(asked: &str, observed: &str, nodes: &[String]) -> FaultAction {
     let mut action = FaultAction::default();
     let is_damage = observed.contains(" is damaged at byte ");
     action.kind = if is_damage { FaultKind::Disk } else { kind(asked) };
@@ -38,12 +33,12 @@ pub fn action(asked: &str, observed: &str, nodes: &[String]) -> FaultAction {
 }
 
 /// See [`FaultAction::is_gradual`].
-pub fn is_gradual(name: &str, asked: &str, observed: &str) -> bool {
+pub(crate) fn is_gradual(name: &str, asked: &str, observed: &str) -> bool {
     asked.starts_with(&format!("{name} on ")) || observed.contains(" has shut down")
 }
 
 /// See [`FaultAction::sides`].
-pub fn sides(asked: &str) -> Option<[Vec<String>; 2]> {
+pub(crate) fn sides(asked: &str) -> Option<[Vec<String>; 2]> {
     let (one, other) = asked.strip_prefix("cut ")?.split_once(" | ")?;
     let nodes = |side: &str| side.split(' ').map(str::to_owned).collect::<Vec<_>>();
     let is_of_name = |c: char| c.is_ascii_alphanumeric() || "-_.".contains(c);

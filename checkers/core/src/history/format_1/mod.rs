@@ -1,10 +1,12 @@
 //! Reads the facts that runs of format 1, up to release 0.4.0, recorded only in their wording.
 //! Nothing writes these texts for a reader any more, and no other module knows them.
 
-pub mod fault_text;
+pub(crate) mod fault_text;
 
 use super::node_facts::{Death, Exit, NodeStatus};
+use super::notes::Note;
 use crate::reason::Reason;
+use crate::verdict::AnomalyEvidence;
 
 const CONTACT_LOST: &str = "contact lost: ";
 const KILLED_AGAIN: &str = "others had started it";
@@ -46,7 +48,20 @@ pub fn parse_exit(text: &str) -> Exit {
     }
 }
 
-pub(crate) fn status_of_place(place: &str) -> Option<NodeStatus> {
+/// A `reached` note whose value is a text. Changes of a node's status were recorded as places.
+pub(super) fn note_of_place(node: String, place: String) -> Note {
+    match status_of_place(&place) {
+        Some(status) => Note::Status { node, status },
+        None => Note::Reached { node, place },
+    }
+}
+
+/// Whether a place of a user's protocol would be mistaken for such a change.
+pub(super) fn is_reserved_place(place: &str) -> bool {
+    status_of_place(place).is_some()
+}
+
+fn status_of_place(place: &str) -> Option<NodeStatus> {
     match place {
         "ready again" => Some(NodeStatus::ReadyAgain),
         "restarted by its supervisor" => Some(NodeStatus::RestartedBySupervisor),
@@ -79,6 +94,15 @@ impl PendingMarks {
 /// Whether the text of a failed heal blames the operator's command.
 pub(super) fn names_failed_restart(text: &str) -> bool {
     text.contains("the restart command has failed")
+}
+
+/// Evidence said only in the text of a transaction that it has further micro-operations.
+pub(crate) fn count_omitted_mops(evidence: &mut AnomalyEvidence) {
+    let count = |text: &str| text.strip_suffix(" more)")?.rsplit_once(" (and ")?.1.parse().ok();
+    let counts = Vec::from_iter(evidence.ops.iter().map(|it| count(&it.text).unwrap_or(0)));
+    if evidence.omitted_mops.is_empty() && counts.iter().any(|count| *count > 0) {
+        evidence.omitted_mops = counts;
+    }
 }
 
 /// The reason of a warning that was stored without a code.

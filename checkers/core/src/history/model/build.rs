@@ -179,8 +179,9 @@ fn undo(at: Moment, FaultNote { step, text, seen, .. }: FaultNote) -> Undo {
         not_serving: facts.not_serving.unwrap_or_default(),
         hinders: facts.hinders != Some(false),
         keeps_crashing: facts.keeps_crashing,
-        has_restart_command_failed: facts.restart_command_failed
-            || format_1::names_failed_restart(&text),
+        has_restart_command_failed: facts
+            .restart_command_failed
+            .unwrap_or_else(|| format_1::names_failed_restart(&text)),
         held_ms: facts.held_ms,
         late_ms: facts.late_ms,
         has_waited_for_earlier_step: facts.waited_for == Some(Delay::EarlierStep),

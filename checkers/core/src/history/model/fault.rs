@@ -8,6 +8,7 @@
 
 use super::{Exit, Moment};
 use crate::history::fault_action::FaultAction;
+use crate::history::format_1::fault_text;
 use crate::reason::Reason;
 use serde::Deserialize;
 use serde_json::Value;
@@ -72,6 +73,24 @@ pub struct FaultSpan {
 }
 
 impl FaultSpan {
+    /// What it did to these nodes, for display. Without a record, its texts have to say that.
+    pub fn described_action(&self, nodes: &[String]) -> FaultAction {
+        let described = || fault_text::action(&self.request.text, &self.result, nodes);
+        self.action.clone().unwrap_or_else(described)
+    }
+
+    /// See [`FaultAction::is_gradual`].
+    pub fn is_gradual(&self) -> bool {
+        let described = || fault_text::is_gradual(&self.name, &self.request.text, &self.result);
+        self.action.as_ref().map_or_else(described, |action| action.is_gradual)
+    }
+
+    /// See [`FaultAction::sides`].
+    pub fn sides(&self) -> Option<[Vec<String>; 2]> {
+        let described = || fault_text::sides(&self.request.text);
+        self.action.as_ref().map_or_else(described, |action| action.sides.clone())
+    }
+
     /// The last attempt to undo it, if that has failed.
     pub fn failed_undo(&self) -> Option<&Undo> {
         self.undos.last().filter(|undo| !undo.is_healed)
