@@ -50,13 +50,13 @@ fn main() {
             let (before, start) = (resident_bytes("VmRSS"), cpu_seconds());
             // The kernel forgets the peak until now.
             let reset = std::fs::write("/proc/self/clear_refs", "5").is_ok();
-            let judged = weak::check("", &table, level, &Budget::default());
+            let judged = weak::check(&table, level, &Budget::default());
             let seconds = cpu_seconds() - start;
             let peak = resident_bytes("VmHWM").saturating_sub(before) / 1_000_000;
             let peak = if reset { peak.to_string() } else { "?".to_owned() };
             let implied = judged.figures.iter().find(|(name, _)| name.starts_with("implied"));
             let implied = implied.map_or("-", |(_, count)| count);
-            let (level, word) = (level.model().name(), judged.verdict.word());
+            let (level, word) = (level.model().name(), judged.status.clone().into_verdict().word());
             println!("| {} | {level} | {seconds:.2} | {peak} | {word} | {implied} |", shape.name);
         }
     }

@@ -11,16 +11,17 @@
 //! These checks run only where a model was neither refuted nor proved. They keep a model from
 //! passing by itself when a verdict on a stronger one lists it as broken.
 
+use super::assessment::{Assessment, Status};
 use super::cycles::Cycle;
 use super::lattice::{self, Anomalies, Anomaly, Model, Models};
 use super::options::Options;
 use super::order::{self, Orders};
-use super::promises::{self, Subject, alone, broken_by, is_proved};
+use super::promises::{self, Subject, alone, broken_by};
 use super::table::{Mop, Table, TxnId};
 use super::weak::Rule;
-use super::{Kind, NOT_PROVED, PROVED, explain};
+use super::{Kind, explain};
 use checkers_core::budget::Budget;
-use checkers_core::verdict::{AnomalyEvidence, Evidence, Judgement, Verdict};
+use checkers_core::verdict::AnomalyEvidence;
 
 /// Whatever contains the first model of a pair also requires the second.
 const REQUIRES: [(Model, Model); 7] = [
@@ -47,28 +48,24 @@ pub(super) fn checked_as(model: Model) -> Model {
 
 /// Judges transactions by what they read and wrote, with these checks included.
 pub(super) fn check(
-    claim: &str,
     subject: &mut Subject<'_>,
     options: &Options,
     budget: &Budget<'_>,
-) -> Judgement {
+) -> Assessment {
     let asked = options.models;
     let models: Models = asked.iter().map(checked_as).collect();
     let options = &Options { models, ..options.clone() };
-    let mut judgement = promises::check(claim, subject, options, budget);
-    if !matches!(judgement.verdict, Verdict::Invalid { .. }) {
+    let mut assessment = promises::check(subject, options, budget);
+    if !assessment.status.is_broken() {
         let commits = lattice::contained(models).has(Model::ReadCommitted);
         let mut found = commits.then(|| subject.missed_own_write()).flatten();
-        for model in models.iter().filter(|_| !is_proved(&judgement)) {
+        for model in models.iter().filter(|_| !assessment.status.is_proved()) {
             found = found.or_else(|| refute(subject, model, options, budget));
         }
-        let Some(evidence) = found else { return judgement };
-        judgement.figures.retain(|(name, _)| name != PROVED && name != NOT_PROVED);
-        judgement.verdict = Verdict::Invalid { evidence: Box::new(Evidence::Anomalies(evidence)) };
+        let Some(evidence) = found else { return assessment };
+        assessment.status = Status::broken(evidence);
     }
-    if let Verdict::Invalid { evidence } = &mut judgement.verdict
-        && let Evidence::Anomalies(evidence) = &mut **evidence
-    {
+    if let Status::Broken(evidence) = &mut assessment.status {
         let listed = broken_by(evidence);
         let is_listed = |model: &Model| listed.has(checked_as(*model));
         let mut broken: Models = asked.iter().filter(is_listed).collect();
@@ -77,7 +74,7 @@ pub(super) fn check(
         }
         add_broken(evidence, broken);
     }
-    judgement
+    assessment
 }
 
 /// The models that are broken if this one is requested and does not hold; nothing if it may hold.
@@ -107,7 +104,8 @@ fn refute(
     let has_updates = contains(model, Model::UpdateSerializable);
     let mut found = has_updates.then(|| update_cycle(subject, options, budget)).flatten();
     for weaker in required(subject, model).iter() {
-        found = found.or_else(|| evidence_of(check("", subject, &alone(weaker, options), budget)));
+        found = found
+            .or_else(|| check(subject, &alone(weaker, options), budget).status.into_evidence());
     }
     found = found.or_else(|| with_forced_order(subject, model, options, budget));
     found = found.or_else(|| with_last_tries(subject, model, options, budget));
@@ -153,12 +151,6 @@ fn required(subject: &Subject<'_>, model: Model) -> Models {
     all.iter().filter(|weaker| *weaker != Model::ReadCommitted || !is_covered).collect()
 }
 
-fn evidence_of(judgement: Judgement) -> Option<AnomalyEvidence> {
-    let Verdict::Invalid { evidence } = judgement.verdict else { return None };
-    let Evidence::Anomalies(evidence) = *evidence else { return None };
-    Some(evidence)
-}
-
 /// Searches for cycles again: of registers with the version order that read committed forces, and
 /// through every transaction if the model prohibits only some cycles of a class.
 fn with_forced_order(
@@ -170,7 +162,7 @@ fn with_forced_order(
     let by_kind = [Model::CursorStability, Model::MonotonicView, Model::Prefix].contains(&model);
     let options = Options { all_cycles: options.all_cycles || by_kind, ..alone(model, options) };
     let search = |subject: &mut Subject<'_>| {
-        evidence_of(promises::by_anomalies("", subject, &options, budget).judgement)
+        promises::by_anomalies(subject, &options, budget).assessment.status.into_evidence()
     };
     let found = by_kind.then(|| search(subject)).flatten();
     // Commit timestamps give the order of versions already.
@@ -193,9 +185,9 @@ fn with_last_tries(
         return None;
     }
     subject.last_tries = true;
-    let found = promises::by_anomalies("", subject, &options, budget);
+    let found = promises::by_anomalies(subject, &options, budget);
     subject.last_tries = false;
-    evidence_of(found.judgement)
+    found.assessment.status.into_evidence()
 }
 
 fn is_read_only(table: &Table, txn: TxnId) -> bool {

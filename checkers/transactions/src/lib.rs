@@ -16,6 +16,7 @@
 
 // What is hidden from the documentation is public for tests and benchmarks alone.
 pub mod append;
+pub mod assessment;
 pub mod atom;
 pub mod collect;
 mod consequences;
@@ -52,10 +53,11 @@ pub use options::{Options, Sources};
 pub use read::{ReadError, Reading, read};
 pub use table::{Doubt, LeftOut, Table};
 
+use assessment::{Assessment, Status};
 use checkers_core::budget::Budget;
 use checkers_core::history::History;
 use checkers_core::reason::Reason;
-use checkers_core::verdict::{AnomalyEvidence, Evidence, Judgement, Verdict};
+use checkers_core::verdict::{AnomalyEvidence, Judgement, Verdict};
 use dependencies::Dependencies;
 use finding::{Inferred, Reasons};
 use order::Orders;
@@ -64,12 +66,6 @@ use report::Analysis;
 
 /// The checker's name.
 pub const CHECKER: &str = "transactions";
-
-/// What a figure is called that says how a promise is known to be kept.
-const PROVED: &str = "proved";
-
-/// What a figure is called that says why nothing was proved.
-const NOT_PROVED: &str = "no anomaly found, not proved";
 
 /// Judges a history in memory.
 pub fn check(
@@ -82,7 +78,8 @@ pub fn check(
     match collect::table(history, kind) {
         Ok(table) => check_table(claim, &table, kind, options, budget),
         Err(misfit) => {
-            judgement(claim, Verdict::unknown(Reason::Undecided, misfit.to_string()), Vec::new())
+            let verdict = Verdict::unknown(Reason::Undecided, misfit.to_string());
+            Judgement::new(CHECKER, claim, verdict, Vec::new())
         }
     }
 }
@@ -96,41 +93,39 @@ pub fn check_table(
     budget: &Budget<'_>,
 ) -> Judgement {
     let mut subject = Subject::new(table, kind, options.sources);
-    let mut judgement = ask(claim, &mut subject, options, budget);
-    if let Verdict::Invalid { evidence } = &mut judgement.verdict
-        && let Evidence::Anomalies(evidence) = &mut **evidence
-    {
+    let mut assessment = assess(&mut subject, options, budget);
+    if let Status::Broken(evidence) = &mut assessment.status {
         evidence.may_hold = may_hold::strongest(evidence, &mut subject, options, budget);
         if evidence.types.iter().any(|name| name == lattice::Anomaly::GarbageRead.name())
             && let Some(hint) = retyped::hint(table)
         {
             evidence.sentence += &format!("; {hint}");
         }
+    } else if let Some(doubt) = doubt_about_history(table, &assessment.status) {
+        assessment.status = doubt;
     }
-    with_what_was_left_out(table, judgement)
+    let left_out = Vec::from_iter(table.left_out().iter().map(LeftOut::to_string));
+    let note = (!left_out.is_empty())
+        .then(|| ("left out, for they are no transactions".to_owned(), left_out.join(", ")));
+    assessment.into_judgement(claim, note)
 }
 
 /// Whether a promise is kept, by the clock of the system under test or by what was read.
-fn ask(
-    claim: &str,
-    subject: &mut Subject<'_>,
-    options: &Options,
-    budget: &Budget<'_>,
-) -> Judgement {
-    let stamped = timestamps::asked(subject.table, subject.kind, options)
-        .map(|isolation| timestamps::check(claim, subject.table, isolation, budget));
-    match stamped {
-        None => consequences::check(claim, subject, options, budget),
-        Some(proved) if proved.verdict == Verdict::Valid => proved,
-        Some(Judgement { verdict: mut by_time, .. }) => {
-            if let Verdict::Invalid { evidence } = &mut by_time
-                && let Evidence::Anomalies(evidence) = &mut **evidence
-            {
-                list_what_timestamps_refute(evidence, subject.table, budget);
-            }
-            let by_values = consequences::check(claim, subject, options, budget);
-            Judgement { verdict: by_values.verdict.merge(by_time), ..by_values }
-        }
+fn assess(subject: &mut Subject<'_>, options: &Options, budget: &Budget<'_>) -> Assessment {
+    let Some(isolation) = timestamps::asked(subject.table, subject.kind, options) else {
+        return consequences::check(subject, options, budget);
+    };
+    let mut by_time = timestamps::check(subject.table, isolation, budget);
+    match &mut by_time.status {
+        Status::Proved(_) | Status::NothingFound(_) => return by_time,
+        Status::Broken(evidence) => list_what_timestamps_refute(evidence, subject.table, budget),
+        Status::Unknown(..) => {}
+    }
+    let by_values = consequences::check(subject, options, budget);
+    match by_values.status {
+        Status::Broken(_) => by_values,
+        Status::Unknown(..) if !by_time.status.is_broken() => by_values,
+        _ => Assessment { status: by_time.status, figures: by_values.figures },
     }
 }
 
@@ -138,10 +133,8 @@ fn ask(
 /// when they are requested, and another order may explain those.
 fn list_what_timestamps_refute(evidence: &mut AnomalyEvidence, table: &Table, budget: &Budget<'_>) {
     let is_refuted = |model: &lattice::Model| {
-        timestamps::Isolation::of(*model).is_some_and(|isolation| {
-            let verdict = timestamps::check("", table, isolation, budget).verdict;
-            matches!(verdict, Verdict::Invalid { .. })
-        })
+        timestamps::Isolation::of(*model)
+            .is_some_and(|isolation| timestamps::check(table, isolation, budget).status.is_broken())
     };
     let broken: lattice::Models = promises::broken_by(evidence).iter().filter(is_refuted).collect();
     if broken.is_empty() {
@@ -152,38 +145,26 @@ fn list_what_timestamps_refute(evidence: &mut AnomalyEvidence, table: &Table, bu
     (evidence.not, evidence.also_not) = (names(weakest), names(broken.without(weakest)));
 }
 
-/// The verdict as far as the history bears it: where nothing was acknowledged nothing was tested,
-/// and an answer to another question says nothing of what took effect.
-fn with_what_was_left_out(table: &Table, mut judgement: Judgement) -> Judgement {
-    let left_out: Vec<String> = table.left_out().iter().map(LeftOut::to_string).collect();
-    if !left_out.is_empty() {
-        judgement
-            .figures
-            .push(("left out, for they are no transactions".to_owned(), left_out.join(", ")));
-    }
-    let verdict = match table.doubt() {
-        _ if matches!(judgement.verdict, Verdict::Invalid { .. }) => return judgement,
+/// Why the history cannot show that a promise is kept. Where nothing was acknowledged nothing was
+/// tested, and an answer to another question says nothing of what took effect.
+fn doubt_about_history(table: &Table, status: &Status) -> Option<Status> {
+    let untested = |why: &str| Some(Status::Unknown(Reason::TooFewOperations, why.to_owned()));
+    match table.doubt() {
         None if !table.txns().any(|(id, txn)| txn.is_ok() && !table.mops(id).is_empty()) => {
-            let why = "no transaction was acknowledged, so nothing was tested";
-            Verdict::unknown(Reason::TooFewOperations, why)
+            untested("no transaction was acknowledged, so nothing was tested")
         }
-        None if !has_effective_write(table) => {
-            Verdict::unknown(Reason::TooFewOperations, checkers_core::history::activity::NO_WRITE)
-        }
-        _ if judgement.verdict != Verdict::Valid => return judgement,
-        Some(Doubt { txn, misfit, count }) => {
+        None if !has_effective_write(table) => untested(checkers_core::history::activity::NO_WRITE),
+        Some(Doubt { txn, misfit, count }) if !matches!(status, Status::Unknown(..)) => {
             let more = match count - 1 {
                 0 => String::new(),
                 more => format!("; likewise for {more} more transactions"),
             };
             let txn = explain::name(table, *txn);
             let why = format!("{txn} was {misfit}: its effects are indeterminate{more}");
-            Verdict::unknown(Reason::Undecided, why)
+            Some(Status::Unknown(Reason::Undecided, why))
         }
-        None => return judgement,
-    };
-    judgement.figures.retain(|(name, _)| name != PROVED && name != NOT_PROVED);
-    Judgement { verdict, ..judgement }
+        _ => None,
+    }
 }
 
 /// Whether a write was acknowledged, or a read returned something that only a write can explain.
@@ -220,8 +201,4 @@ pub fn analyse(
     budget: &Budget<'_>,
 ) -> Analysis {
     Dependencies::new(table, inferred, Orders::of(options)).analyse(reasons, options, budget)
-}
-
-fn judgement(claim: &str, verdict: Verdict, figures: Vec<(String, String)>) -> Judgement {
-    Judgement::new(CHECKER, claim, verdict, figures)
 }

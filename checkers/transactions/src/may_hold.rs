@@ -47,7 +47,7 @@ fn refuted(
     budget: &Budget<'_>,
 ) -> Option<Models> {
     let by_time = timestamps::asked(subject.table, subject.kind, &alone(model, options))
-        .map(|isolation| timestamps::check("", subject.table, isolation, budget).verdict);
+        .map(|isolation| timestamps::check(subject.table, isolation, budget).status.into_verdict());
     if by_time == Some(Verdict::Valid) {
         return None;
     }

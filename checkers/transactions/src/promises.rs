@@ -13,6 +13,7 @@
 //! back; and what is assumed of keys only adds accusations.
 
 use super::append::{self, Append, Breach};
+use super::assessment::{Assessment, Status};
 use super::cycles::Cycle;
 use super::dependencies::Dependencies;
 use super::finding::{Finding, Reasons};
@@ -25,10 +26,10 @@ use super::report::{Analysis, Outcome};
 use super::serial::{Decided, Isolation, Serial};
 use super::table::Table;
 use super::weak::{self, Rule};
-use super::{Kind, NOT_PROVED, PROVED, explain, judgement, kinds, own_writes};
+use super::{Kind, explain, kinds, own_writes};
 use checkers_core::budget::Budget;
 use checkers_core::reason::Reason;
-use checkers_core::verdict::{AnomalyEvidence, Evidence, Judgement, Verdict};
+use checkers_core::verdict::AnomalyEvidence;
 
 /// A history, and what was inferred from it: once, when it is first needed, for all promises that
 /// it is held against.
@@ -170,17 +171,16 @@ fn isolation(table: &Table, model: Model) -> Option<Isolation> {
 
 /// Judges transactions by what they read and wrote.
 pub(super) fn check(
-    claim: &str,
     subject: &mut Subject<'_>,
     options: &Options,
     budget: &Budget<'_>,
-) -> Judgement {
+) -> Assessment {
     match subject.kind {
-        Kind::ListAppend => lists(claim, subject, options, budget),
-        Kind::RwRegister => registers(claim, subject, options, budget),
+        Kind::ListAppend => lists(subject, options, budget),
+        Kind::RwRegister => registers(subject, options, budget),
         Kind::ClosedPredicate => {
-            let judgement = by_anomalies(claim, subject, options, budget).judgement;
-            by_order(judgement, subject, options, budget)
+            let assessment = by_anomalies(subject, options, budget).assessment;
+            by_order(assessment, subject, options, budget)
         }
     }
 }
@@ -224,41 +224,30 @@ pub(super) fn refuted(
             }
         }
     }
-    let by_rule =
-        rule.and_then(|rule| match weak::check_rule("", subject.table, rule, budget).verdict {
-            Verdict::Invalid { evidence } => match *evidence {
-                Evidence::Anomalies(evidence) => Some(broken_by(&evidence)),
-                _ => None,
-            },
-            _ => None,
-        });
+    let refute = |rule| weak::check_rule(subject.table, rule, budget).status.into_evidence();
+    let by_rule = rule.and_then(refute).map(|evidence| broken_by(&evidence));
     by_rule.or_else(|| subject.has_no_order(model, budget).then(|| Models::default().with(model)))
 }
 
-fn registers(
-    claim: &str,
-    subject: &mut Subject<'_>,
-    options: &Options,
-    budget: &Budget<'_>,
-) -> Judgement {
-    let judgement = without_order(claim, subject, options, budget);
-    by_order(judgement, subject, options, budget)
+fn registers(subject: &mut Subject<'_>, options: &Options, budget: &Budget<'_>) -> Assessment {
+    let assessment = without_order(subject, options, budget);
+    by_order(assessment, subject, options, budget)
 }
 
-/// Decides by an order of all transactions what was called valid without a proof.
+/// Decides by an order of all transactions what was neither refuted nor proved.
 fn by_order(
-    mut judgement: Judgement,
+    earlier: Assessment,
     subject: &mut Subject<'_>,
     options: &Options,
     budget: &Budget<'_>,
-) -> Judgement {
-    let is_open = judgement.verdict == Verdict::Valid && !is_proved(&judgement);
+) -> Assessment {
+    let is_open = matches!(earlier.status, Status::NothingFound(_));
     if !is_open || !options.anomalies.is_empty() {
-        return judgement;
+        return earlier;
     }
     let table = subject.table;
     let asked = options.models.iter().filter_map(|model| Some((model, isolation(table, model)?)));
-    let Some(serial) = subject.serial() else { return judgement };
+    let Some(serial) = subject.serial() else { return earlier };
     let (mut kept, mut proof) = (Models::default(), String::new());
     let mut unknown = None;
     for (model, isolation) in asked {
@@ -277,30 +266,20 @@ fn by_order(
                 let is_broken = |weaker: &Model| subject.has_no_order(*weaker, budget);
                 let broken: Models = weaker.filter(is_broken).collect();
                 let evidence = refuted.evidence(table, broken.with(model));
-                let evidence = Box::new(Evidence::Anomalies(evidence));
-                judgement.figures.retain(|(name, _)| name != NOT_PROVED);
-                return Judgement { verdict: Verdict::Invalid { evidence }, ..judgement };
+                return Assessment { status: Status::broken(evidence), ..earlier };
             }
         }
     }
-    if let Some(why) = unknown {
-        judgement.figures.retain(|(name, _)| name != NOT_PROVED);
-        return Judgement { verdict: Verdict::unknown(Reason::Undecided, why), ..judgement };
+    let is_proved = !kept.is_empty() && options.models.without(lattice::contained(kept)).is_empty();
+    match unknown {
+        Some(why) => Assessment { status: Status::Unknown(Reason::Undecided, why), ..earlier },
+        None if is_proved => Assessment { status: Status::Proved(proof), ..earlier },
+        None => earlier,
     }
-    if !kept.is_empty() && options.models.without(lattice::contained(kept)).is_empty() {
-        judgement.figures.retain(|(name, _)| name != NOT_PROVED);
-        judgement.figures.push((PROVED.to_owned(), proof));
-    }
-    judgement
 }
 
 /// What is known of registers without an order of all transactions.
-fn without_order(
-    claim: &str,
-    subject: &mut Subject<'_>,
-    options: &Options,
-    budget: &Budget<'_>,
-) -> Judgement {
+fn without_order(subject: &mut Subject<'_>, options: &Options, budget: &Budget<'_>) -> Assessment {
     let rules: Vec<Rule> = options.models.iter().filter_map(Rule::within).collect();
     let complete: Models = rules.iter().filter(|rule| rule.is_all()).map(Rule::model).collect();
     let only_complete = options.anomalies.is_empty() && options.models == complete;
@@ -310,43 +289,34 @@ fn without_order(
         let spoken_of = |model: &Model| lattice::is_judged(*model) || !complete.has(*model);
         let models: Models = options.models.iter().filter(spoken_of).collect();
         let asked = Options { models, ..options.clone() };
-        let found = by_anomalies(claim, subject, &asked, budget).judgement;
-        let proved = is_proved(&found) && models == options.models;
-        if proved || matches!(found.verdict, Verdict::Invalid { .. }) {
+        let found = by_anomalies(subject, &asked, budget).assessment;
+        let proved = found.status.is_proved() && models == options.models;
+        if proved || found.status.is_broken() {
             return found;
         }
         judged = Some(found);
     }
     let (mut kept, mut undecided) = (None, None);
     for rule in rules {
-        let decided = weak::check_rule(claim, subject.table, rule, budget);
-        match &decided.verdict {
-            Verdict::Invalid { .. } => return decided,
-            Verdict::Valid => kept = Some(decided),
-            Verdict::Unknown { .. } if rule.is_all() => undecided = Some(decided),
-            Verdict::Unknown { .. } => {}
+        let decided = weak::check_rule(subject.table, rule, budget);
+        match &decided.status {
+            Status::Broken(_) => return decided,
+            Status::Proved(_) | Status::NothingFound(_) => kept = Some(decided),
+            Status::Unknown(..) if rule.is_all() => undecided = Some(decided),
+            Status::Unknown(..) => {}
         }
     }
     let kept = kept.filter(|_| only_complete);
     undecided.or(kept).or(judged).expect("where nothing else is asked a rule was")
 }
 
-pub(super) fn is_proved(judgement: &Judgement) -> bool {
-    judgement.figures.iter().any(|(name, _)| name == PROVED)
-}
-
-fn lists(
-    claim: &str,
-    subject: &mut Subject<'_>,
-    options: &Options,
-    budget: &Budget<'_>,
-) -> Judgement {
-    let Found { mut judgement, anomalies, silent } = by_anomalies(claim, subject, options, budget);
+fn lists(subject: &mut Subject<'_>, options: &Options, budget: &Budget<'_>) -> Assessment {
+    let Found { mut assessment, anomalies } = by_anomalies(subject, options, budget);
     let table = subject.table;
     let (dependencies, source) = subject.dependencies(options);
-    let Source::Lists(append) = source else { return judgement };
-    if !silent {
-        return judgement;
+    let Source::Lists(append) = source else { return assessment };
+    if !matches!(assessment.status, Status::NothingFound(_)) {
+        return assessment;
     }
     let mut complete = options.anomalies.is_empty() && !options.models.is_empty();
     let steps_max = options.steps_per_component_max;
@@ -370,29 +340,23 @@ fn lists(
         let broken = Models::default().with(model);
         let boundary = lattice::boundary_with(anomalies.union(shown), broken);
         let evidence = explain::evidence(table, append, &findings, &cycles, types, &boundary);
-        judgement.figures.retain(|(name, _)| name != NOT_PROVED);
-        let evidence = Box::new(Evidence::Anomalies(evidence));
-        return Judgement { verdict: Verdict::Invalid { evidence }, ..judgement };
+        return Assessment { status: Status::broken(evidence), ..assessment };
     }
     if complete {
-        judgement.figures.retain(|(name, _)| name != NOT_PROVED);
         let how = "all reads satisfy the model's visibility rules, and the order of the versions \
                    read is known";
-        judgement.figures.push((PROVED.to_owned(), how.to_owned()));
+        assessment.status = Status::Proved(how.to_owned());
     }
-    by_order(judgement, subject, options, budget)
+    by_order(assessment, subject, options, budget)
 }
 
 /// What the anomalies say.
 pub(super) struct Found {
-    pub(super) judgement: Judgement,
+    pub(super) assessment: Assessment,
     anomalies: Anomalies,
-    /// Whether nothing was found and nothing was proved.
-    silent: bool,
 }
 
 pub(super) fn by_anomalies(
-    claim: &str,
     subject: &mut Subject<'_>,
     options: &Options,
     budget: &Budget<'_>,
@@ -404,19 +368,11 @@ pub(super) fn by_anomalies(
         Source::Lists(_) => dependencies.analyse(reasons, &options.in_parts(), budget),
         _ => dependencies.analyse(reasons, options, budget),
     };
-    let Analysis { outcome, anomalies, reported, findings, cycles, mut figures, .. } = analysis;
-    let mut figure = |name: &str, text: String| figures.push((name.to_owned(), text));
-    let silent = matches!(outcome, Outcome::NothingFound(_));
-    let verdict = match outcome {
-        Outcome::Proved(how) => {
-            figure(PROVED, how);
-            Verdict::Valid
-        }
-        Outcome::NothingFound(why) => {
-            figure(NOT_PROVED, why);
-            Verdict::Valid
-        }
-        Outcome::Unknown(reason, why) => Verdict::unknown(reason, why),
+    let Analysis { outcome, anomalies, reported, findings, cycles, figures, .. } = analysis;
+    let status = match outcome {
+        Outcome::Proved(how) => Status::Proved(how),
+        Outcome::NothingFound(why) => Status::NothingFound(why),
+        Outcome::Unknown(reason, why) => Status::Unknown(reason, why),
         Outcome::Broken => {
             let types = reported.iter().map(|anomaly| anomaly.name().to_owned()).collect();
             let findings: Vec<Finding> =
@@ -425,10 +381,10 @@ pub(super) fn by_anomalies(
                 cycles.into_iter().filter(|cycle| speaks_of(cycle, reasons, reported)).collect();
             let boundary = lattice::boundary_with(anomalies, options.broken_by(anomalies));
             let evidence = explain::evidence(table, reasons, &findings, &cycles, types, &boundary);
-            Verdict::Invalid { evidence: Box::new(Evidence::Anomalies(evidence)) }
+            Status::broken(evidence)
         }
     };
-    Found { judgement: judgement(claim, verdict, figures), anomalies, silent }
+    Found { assessment: Assessment { status, figures }, anomalies }
 }
 
 /// Whether a cycle shows one of these anomalies.

@@ -1,7 +1,9 @@
 //! Verdicts on histories that test little, or whose events do not fit together.
 
+use super::assessment::PROVED;
 use super::*;
 use checkers_core::history::{Event, Process, Value};
+use checkers_core::verdict::Evidence;
 use lattice::Model;
 
 /// The verdict on lines of `process type value`, and why it is unknown or how sure it is.

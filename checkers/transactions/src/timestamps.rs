@@ -14,6 +14,7 @@
 //! What ended as `info` may have committed at any time: a read of a key that such a transaction
 //! wrote is no accusation.
 
+use super::assessment::{Assessment, Status};
 use super::atom::Atom;
 use super::collect::Kind;
 use super::explain::{self, name};
@@ -25,7 +26,7 @@ use super::table::{KeyId, Mop, Stored, Table, Timestamps, TxnId};
 use checkers_core::budget::Budget;
 use checkers_core::nearly_sorted::NearlySorted;
 use checkers_core::reason::Reason::Undecided;
-use checkers_core::verdict::{AnomalyEvidence, Evidence, Judgement, Verdict};
+use checkers_core::verdict::AnomalyEvidence;
 use rustc_hash::FxHashMap;
 
 /// What the timestamps are held against.
@@ -82,22 +83,16 @@ pub fn asked(table: &Table, kind: Kind, options: &Options) -> Option<Isolation> 
 }
 
 /// Whether the transactions keep this promise by their timestamps.
-pub fn check(claim: &str, table: &Table, isolation: Isolation, budget: &Budget<'_>) -> Judgement {
-    let mut figures = vec![("transactions".to_owned(), table.counts().all().to_string())];
-    let verdict = match Replay::new(table, isolation).run(budget) {
-        Err(why) => Verdict::unknown(Undecided, why),
+pub fn check(table: &Table, isolation: Isolation, budget: &Budget<'_>) -> Assessment {
+    let figures = vec![("transactions".to_owned(), table.counts().all().to_string())];
+    let status = match Replay::new(table, isolation).run(budget) {
         Ok(replay) if !replay.findings.is_empty() => {
-            let evidence = Evidence::Anomalies(evidence(table, &replay.findings, isolation));
-            Verdict::Invalid { evidence: Box::new(evidence) }
+            Status::broken(evidence(table, &replay.findings, isolation))
         }
-        Ok(Replay { undecided: Some(why), .. }) => Verdict::unknown(Undecided, why),
-        Ok(_) => {
-            let how = "timestamp order explains every read";
-            figures.push(("proved".to_owned(), how.to_owned()));
-            Verdict::Valid
-        }
+        Err(why) | Ok(Replay { undecided: Some(why), .. }) => Status::Unknown(Undecided, why),
+        Ok(_) => Status::Proved("timestamp order explains every read".to_owned()),
     };
-    Judgement::new(super::CHECKER, claim, verdict, figures)
+    Assessment { status, figures }
 }
 
 /// What happens at a time. At one and the same, commits come first: a snapshot includes them.
@@ -464,7 +459,7 @@ mod tests {
         let mut table = fixture::table(text);
         let stamps = stamps.iter().map(|&(start, commit)| (Some(start), Some(commit)));
         table.timestamps = stamps.map(|(start, commit)| Timestamps { start, commit }).collect();
-        match check("", &table, isolation, &Budget::default()).verdict {
+        match check(&table, isolation, &Budget::default()).status.into_verdict() {
             Verdict::Valid => "valid".to_owned(),
             Verdict::Unknown { why, .. } => format!("unknown: {why}"),
             Verdict::Invalid { evidence } => match *evidence {

@@ -94,7 +94,8 @@ fn assumption(
     options: &Options,
     judged: &HistoryVerdict,
 ) -> Option<&'static str> {
-    let found = |kind: &str| judged.judgements[0].violated.iter().any(|rule| rule == kind);
+    let found =
+        |kind: &str| judged.judgements.iter().flat_map(|it| &it.violated).any(|rule| rule == kind);
     match (invariant, &judged.verdict) {
         (Invariant::Bank, _) if options.total.is_none() && found("wrong-total") => Some(
             "the expected total was assumed from the first read, which may itself be the wrong \

@@ -15,7 +15,7 @@ fn judge<M: Model>(model: &M, plan: &Plan, spoil: usize) -> Result<(), TestCaseE
     let Ok(calls) = calls::read(&history, model, &semantics) else { return Ok(()) };
     let part = &calls.parts[0];
     let legal = some_order(model, &part.ops, &[model.initial()]);
-    let found = linearize_model("a claim", &history, model, &semantics, &Budget::default());
+    let found = linearize_model(&history, model, &semantics, &Budget::default());
     prop_assert_eq!(found.is_ok(), legal, "{:?}", found);
     let Ok(found) = found else { return Ok(()) };
     let position = |invoke: &usize| {
@@ -77,11 +77,11 @@ proptest! {
         let (history, semantics, budget) = (plan.history(), Semantics::STRICT, Budget::default());
         let object = Object::Register;
         let judgement = check("a claim", &history, object, &semantics, &budget);
-        let found = linearize("a claim", &history, object, &semantics, &budget);
+        let found = linearize(&history, object, &semantics, &budget);
         match judgement.verdict {
             // What is given is verified already, with another model than the engines'.
             Verdict::Valid => prop_assert!(found.is_ok(), "{:?}", found),
-            _ => prop_assert_eq!(found, Err(Box::new(judgement))),
+            _ => prop_assert_eq!(found, Err(judgement.verdict)),
         }
     }
 }

@@ -44,13 +44,13 @@ mod order;
 mod tests;
 mod visible;
 
+use super::assessment::{Assessment, Status};
 use super::facts::Facts;
 use super::lattice::Model;
 use super::options::{Options, Sources};
 use super::table::{KeyId, Table};
 use checkers_core::budget::Budget;
 use checkers_core::reason::Reason;
-use checkers_core::verdict::{Evidence, Judgement, Verdict};
 use order::{Base, Order};
 
 /// A promise that can be decided completely.
@@ -169,28 +169,23 @@ pub fn asked(options: &Options) -> Option<Level> {
 }
 
 /// Whether the registers keep this promise.
-pub fn check(claim: &str, table: &Table, level: Level, budget: &Budget<'_>) -> Judgement {
-    check_rule(claim, table, Rule::of(level), budget)
+pub fn check(table: &Table, level: Level, budget: &Budget<'_>) -> Assessment {
+    check_rule(table, Rule::of(level), budget)
 }
 
 /// Whether the registers keep what this rule says.
-pub(super) fn check_rule(claim: &str, table: &Table, rule: Rule, budget: &Budget<'_>) -> Judgement {
+pub(super) fn check_rule(table: &Table, rule: Rule, budget: &Budget<'_>) -> Assessment {
     let mut figures = vec![("transactions".to_owned(), table.counts().all().to_string())];
     // With sessions the past is found much sooner, and who keeps them keeps the rest.
     let with_sessions = Rule { sessions: true, ..rule };
     let is_slow = rule.level == Level::Causal && !rule.sessions;
-    let kept =
-        is_slow && decide(table, with_sessions, budget, &mut Vec::new()) == Ok(Verdict::Valid);
-    let decided = if kept { Ok(Verdict::Valid) } else { decide(table, rule, budget, &mut figures) };
-    let verdict = match decided {
-        Ok(verdict) => verdict,
-        Err(spent) => Verdict::unknown(Reason::Undecided, spent.to_string()),
+    let with_sessions = is_slow.then(|| decide(table, with_sessions, budget, &mut Vec::new()));
+    let decided = match with_sessions {
+        Some(Ok(status)) if status.is_proved() => Ok(status),
+        _ => decide(table, rule, budget, &mut figures),
     };
-    if verdict == Verdict::Valid {
-        let how = "some commit order explains every read";
-        figures.push(("proved".to_owned(), how.to_owned()));
-    }
-    Judgement::new(super::CHECKER, claim, verdict, figures)
+    let status = decided.unwrap_or_else(|it| Status::Unknown(Reason::Undecided, it.to_string()));
+    Assessment { status, figures }
 }
 
 fn decide(
@@ -198,13 +193,13 @@ fn decide(
     rule: Rule,
     budget: &Budget<'_>,
     figures: &mut Vec<(String, String)>,
-) -> Result<Verdict, Spent> {
+) -> Result<Status, Spent> {
     let facts = match Facts::new(table, rule.internal) {
         Ok(facts) => facts,
-        Err(why) => return Ok(Verdict::unknown(Reason::Undecided, why)),
+        Err(why) => return Ok(Status::Unknown(Reason::Undecided, why)),
     };
     if !facts.findings.is_empty() {
-        return Ok(invalid(evidence::at_sight(&facts, rule)));
+        return Ok(Status::broken(evidence::at_sight(&facts, rule)));
     }
     let name = rule.model.name();
     let stopped = || if budget.stopped() { Err(Spent::Stopped(name)) } else { Ok(()) };
@@ -218,12 +213,12 @@ fn decide(
         Order::Acyclic(rank) => rank,
         Order::Cyclic(left) => {
             let steps = cycle::shortest(&base, &graph, &left, None);
-            return Ok(invalid(evidence::cycle(&facts, &base, &graph, rule, steps, &[])));
+            return Ok(Status::broken(evidence::cycle(&facts, &base, &graph, rule, steps, &[])));
         }
     };
     stopped()?;
     let later = match rule.level {
-        Level::ReadCommitted | Level::StrongSessionReadCommitted => return Ok(Verdict::Valid),
+        Level::ReadCommitted | Level::StrongSessionReadCommitted => return Ok(proved()),
         Level::MonotonicAtomicView => visible::monotonic(&facts),
         Level::ReadAtomic => visible::atomic(&facts),
         Level::Causal => causal::infer(&facts, &base, &rank, budget)?,
@@ -233,14 +228,14 @@ fn decide(
     stopped()?;
     let graph = base.edges_with(&facts, &later).into_graph();
     match order::order(&graph) {
-        Order::Acyclic(_) => Ok(Verdict::Valid),
+        Order::Acyclic(_) => Ok(proved()),
         Order::Cyclic(left) => {
             let steps = cycle::shortest(&base, &graph, &left, Some(&rank));
-            Ok(invalid(evidence::cycle(&facts, &base, &graph, rule, steps, &later)))
+            Ok(Status::broken(evidence::cycle(&facts, &base, &graph, rule, steps, &later)))
         }
     }
 }
 
-fn invalid(evidence: checkers_core::verdict::AnomalyEvidence) -> Verdict {
-    Verdict::Invalid { evidence: Box::new(Evidence::Anomalies(evidence)) }
+fn proved() -> Status {
+    Status::Proved("some commit order explains every read".to_owned())
 }

@@ -11,7 +11,7 @@ use proptest::test_runner::Config;
 use proptest::{prop_assert_eq, proptest};
 
 fn verdict(table: &Table, level: Level) -> Verdict {
-    check("registers", table, level, &Budget::default()).verdict
+    check(table, level, &Budget::default()).status.into_verdict()
 }
 
 fn evidence(table: &Table, level: Level) -> AnomalyEvidence {
@@ -309,10 +309,11 @@ fn writes_that_are_not_unique_are_named() {
 #[test]
 fn too_small_a_budget_and_time_that_is_up_are_told() {
     let history = table("p0 ok: w x 1 \n p1 ok: r x 1");
-    let unknown = |budget: &Budget<'_>| match check("", &history, Level::Causal, budget).verdict {
-        Verdict::Unknown { why, .. } => why,
-        other => panic!("{other:?}"),
-    };
+    let unknown =
+        |budget: &Budget<'_>| match check(&history, Level::Causal, budget).status.into_verdict() {
+            Verdict::Unknown { why, .. } => why,
+            other => panic!("{other:?}"),
+        };
     let small = Budget { bytes_max: 8, ..Budget::default() };
     assert_eq!(unknown(&small), "checking the causal level exceeds the budget of 8 bytes");
     let stop = std::sync::atomic::AtomicBool::new(true);

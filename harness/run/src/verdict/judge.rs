@@ -75,17 +75,18 @@ pub fn merged(judgements: Vec<Judgement>, stats: Stats) -> HistoryVerdict {
     HistoryVerdict { verdict, judgements, stats }
 }
 
-/// The verdict on a history from a file. `doubt` is what the file itself allows at best, and counts
-/// if the model has no objection.
-pub fn merged_with_doubt(
-    mut of_model: Vec<Judgement>,
-    doubt: Verdict,
-    stats: Stats,
-) -> HistoryVerdict {
-    if of_model.iter().all(|it| it.verdict == Verdict::Valid) {
-        of_model[0].verdict = doubt;
-    }
-    merged(of_model, stats)
+/// The verdict on a history from a file. `doubt` is what the file itself allows at best. It is a
+/// result of its own, and only matters if the model has no objection.
+pub fn merged_with_doubt(of_model: Vec<Judgement>, doubt: Verdict, stats: Stats) -> HistoryVerdict {
+    let is_consistent = of_model.iter().all(|it| it.verdict == Verdict::Valid);
+    let of_file = judge_file(&of_model[0].claim, doubt).filter(|_| is_consistent);
+    merged(of_file.into_iter().chain(of_model).collect(), stats)
+}
+
+/// The result of a doubt about whether a file can show that a claim holds.
+fn judge_file(claim: &str, doubt: Verdict) -> Option<Judgement> {
+    let checker = if doubt.is_vacuous() { "vacuity" } else { "evidence" };
+    (doubt != Verdict::Valid).then(|| Judgement::new(checker, claim, doubt, Vec::new()))
 }
 
 /// What is asked of a history of which nothing else is known.
@@ -175,8 +176,10 @@ pub fn judge_object(
     };
     let (found, stats) =
         rayon::join(|| judge_within(spend, &|| false, check), || stats::stats(history));
-    let verdict = vacuity_of_history(history).merge(found.verdict);
-    merged_with_doubt(vec![Judgement { verdict, ..found }], doubt, stats)
+    // That a history tests nothing also explains why the model cannot decide it.
+    let is_violated = matches!(found.verdict, Verdict::Invalid { .. });
+    let vacuity = judge_file(&claim, vacuity_of_history(history)).filter(|_| !is_violated);
+    merged_with_doubt(vec![vacuity.unwrap_or(found)], doubt, stats)
 }
 
 /// Judges a history by an invariant of its workload.
@@ -242,10 +245,10 @@ pub fn linearize(
         return Err(format!("{} has no linearization", question.promise.name()));
     }
     let ObjectQuestion { object, semantics, .. } = question;
-    let found = within(spend, &|| false, |budget| {
-        order::linearize("", history, *object, semantics, budget)
+    let found = judge_within(spend, &|| false, |budget| {
+        order::linearize(history, *object, semantics, budget)
     });
-    found.map_err(|judgement| match judgement.verdict {
+    found.map_err(|verdict| match verdict {
         Verdict::Unknown { why, .. } => why,
         _ => "it is not linearizable".to_owned(),
     })
@@ -312,25 +315,8 @@ pub fn vacuity_of_history(history: &History) -> Verdict {
     Verdict::unless(vacuity::untested(history).map(|why| (Reason::TooFewOperations, why)))
 }
 
-/// Runs a check with a time limit.
-pub fn judge_within(
-    spend: Spend,
-    cancelled: &(impl Fn() -> bool + Sync),
-    check: impl FnOnce(&Budget<'_>) -> Judgement,
-) -> Judgement {
-    within(spend, cancelled, |budget| {
-        let mut judgement = check(budget);
-        if let Verdict::Unknown { reasons, .. } = &mut judgement.verdict
-            && budget.stopped()
-        {
-            reasons.add(Reason::CheckTimedOut);
-        }
-        judgement
-    })
-}
-
 /// Runs a checker whose budget is raised as a flag when time is up: checkers have no clock.
-fn within<T>(
+pub fn judge_within<T>(
     spend: Spend,
     cancelled: &(impl Fn() -> bool + Sync),
     work: impl FnOnce(&Budget<'_>) -> T,
