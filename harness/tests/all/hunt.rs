@@ -152,7 +152,8 @@ fn a_hunt_that_was_killed_goes_on_and_comes_to_the_same() {
     let folder = folder();
     let asked = ["--bug", "early-ack", "--seed", "9", "--seeds", "150", "--keep-going"];
     let words = hunt(&asked);
-    let journal = folder.path().join("store/hunts/raft-9-early-ack/findings.json");
+    let journal_in = |folder: &Path| folder.join("store/hunts/raft-9-early-ack/findings.json");
+    let journal = journal_in(folder.path());
     let mut child =
         tribunal(folder.path(), &words).stdout(Stdio::null()).spawn().expect("it starts");
     // Killed as soon as something is found; a hunt that is over before proves the same.
@@ -173,11 +174,13 @@ fn a_hunt_that_was_killed_goes_on_and_comes_to_the_same() {
     let elsewhere = self::folder();
     let (_, whole) = json(elsewhere.path(), &words);
     assert_eq!(resumed["tally"], whole["tally"]);
-    let seeds = |document: &serde_json::Value| -> Vec<u64> {
+    let seeds = |journal| -> Vec<u64> {
+        let document: serde_json::Value =
+            serde_json::from_slice(&std::fs::read(journal).unwrap()).unwrap();
         let findings = document["findings"].as_array().expect("a list");
         findings.iter().filter_map(|finding| finding["seed"].as_u64()).collect()
     };
-    assert_eq!(seeds(&resumed), seeds(&whole));
+    assert_eq!(seeds(journal), seeds(journal_in(elsewhere.path())));
 }
 
 #[test]

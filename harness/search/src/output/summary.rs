@@ -580,11 +580,7 @@ impl Journal {
                 "passes": it.passes, "finding": self.occurrence(it),
             })
         }));
-        // Released programs expect every failing case of a simulated bundled system.
-        let findings = match self.subject.build {
-            Some(_) => self.findings.iter().map(|it| self.report(&[it], &[])).collect(),
-            None => self.reported(),
-        };
+        let findings = self.reported();
         let absent = Vec::from_iter(self.absent_findings().map(|(it, state)| {
             json!({ "id": it.id, "state": state, "first_seen": it.first, "last_seen": it.last })
         }));

@@ -1,5 +1,5 @@
-//! Strategies propose the cases of a hunt. All but `swarm`, whose seeds are released, and the
-//! exploration of a test are selections of the rows of one grammar.
+//! Strategies propose the cases of a hunt. All but `swarm` and the exploration of a test are
+//! selections of the rows of one grammar.
 
 pub(crate) mod corpus;
 pub mod explore;
