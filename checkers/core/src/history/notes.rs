@@ -160,7 +160,8 @@ impl Note {
                 ("status", json(serde_json::to_value(status)), Some(node))
             }
             Self::Reached { node, place } => {
-                let value = match format_1::is_reserved_place(place) {
+                // As a text, such a place of a user's protocol would be read as a change of status.
+                let value = match format_1::status_of_place(place).is_some() {
                     true => serde_json::json!({ "place": place }),
                     false => place.as_str().into(),
                 };
@@ -205,7 +206,10 @@ impl Note {
                 Some(Self::Status { node: node()?, status })
             }
             "reached" => match datum().to_json() {
-                serde_json::Value::String(place) => Some(format_1::note_of_place(node()?, place)),
+                serde_json::Value::String(place) => Some(match format_1::status_of_place(&place) {
+                    Some(status) => Self::Status { node: node()?, status },
+                    None => Self::Reached { node: node()?, place },
+                }),
                 fields => Some(Self::Reached {
                     node: node()?,
                     place: fields["place"].as_str()?.to_owned(),

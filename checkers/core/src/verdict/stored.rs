@@ -1,6 +1,6 @@
 //! A judgement as JSON, in format 1.
 
-use super::{Evidence, Exemption, Judgement, STRONGEST_HELD, Verdict, reported};
+use super::{AnomalyEvidence, Evidence, Exemption, Judgement, STRONGEST_HELD, Verdict, reported};
 use crate::history::format_1;
 use crate::reason::{Reason, Reasons};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
@@ -85,7 +85,7 @@ impl<'de> Deserialize<'de> for Judgement {
             StoredVerdict::Invalid { evidence } => {
                 let mut evidence = Box::new(evidence.into_owned());
                 if let Evidence::Anomalies(anomalies) = &mut *evidence {
-                    format_1::count_omitted_mops(anomalies);
+                    count_omitted_mops(anomalies);
                 }
                 (Verdict::Invalid { evidence }, None)
             }
@@ -98,6 +98,15 @@ impl<'de> Deserialize<'de> for Judgement {
             strongest_held,
             ..Self::new(checker, claim, verdict, figures)
         })
+    }
+}
+
+/// Up to release 0.4.0, only the text of a transaction said that it has further micro-operations.
+fn count_omitted_mops(evidence: &mut AnomalyEvidence) {
+    let counts = evidence.ops.iter().map(|it| format_1::omitted_mops(&it.text).unwrap_or(0));
+    let counts = Vec::from_iter(counts);
+    if evidence.omitted_mops.is_empty() && counts.iter().any(|count| *count > 0) {
+        evidence.omitted_mops = counts;
     }
 }
 

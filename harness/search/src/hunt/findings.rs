@@ -32,8 +32,8 @@ impl Search<'_> {
         findings
     }
 
-    /// If an explored test at times has too few effects without a fault as well, repeats the attempt
-    /// that seems to have lost one, and expects no number of them.
+    /// If an explored test at times has too few effects without a fault as well, repeats the
+    /// attempt that seems to have lost one, and expects no number of them.
     fn repeat_if_effects_vary(&self, failed: &Observation) -> Option<Observation> {
         let effects = failed.new_effects().filter(|it| it.is_short() && it.duplicate.is_none())?;
         let mut attempt = CaseDraft { system: failed.case.system, spec: failed.case.spec.clone() };

@@ -1,7 +1,7 @@
 //! What the engine of this machine grants, tried out and not guessed.
 
 use super::engine::{Engine, EngineError};
-use super::{end_run, image, outer, task};
+use super::{end_run, image, outer, sandbox, task};
 use serde_json::Value;
 
 /// One piece of what runs in containers need.
@@ -79,13 +79,13 @@ fn try_out(
     if what != "bridge" {
         outer::let_mount_disks(engine, &mut spec);
     }
-    let name = format!("tribunal-{}-{what}", outer::short(tag));
+    let name = format!("tribunal-{}-{what}", sandbox::short(tag));
     task::run(engine, &name, &spec, &format!("grant the required privileges ({what})"))
 }
 
 fn sandbox(engine: &Engine, image: &str, tag: &str) -> Result<String, EngineError> {
-    let spec = outer::sandbox(image, tag, "none");
-    let id = engine.create(&format!("tribunal-{}", outer::short(tag)), &spec)?;
+    let spec = sandbox::sandbox(image, tag, "none");
+    let id = engine.create(&format!("tribunal-{}", sandbox::short(tag)), &spec)?;
     engine.act(&id, "start")?;
     Ok(id)
 }

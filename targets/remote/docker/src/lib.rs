@@ -43,6 +43,7 @@ pub mod outer;
 pub mod project;
 mod recipe;
 mod relay_watch;
+mod sandbox;
 mod shell;
 pub mod task;
 mod tidy;

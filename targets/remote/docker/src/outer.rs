@@ -3,6 +3,7 @@
 
 use super::compose::Services;
 use super::engine::{self, Engine, EngineError};
+use super::sandbox::{STOP_SIGNAL, sandbox, short};
 use super::{
     CONTROLLER_LABEL, HostPaths, INSIDE, NAMESPACES_INSIDE, Own, Prepared, RUN_LABEL,
     SERVICES_LABEL, SOCKET_INSIDE, end_run, image, mount, mount_of_host, project,
@@ -34,9 +35,6 @@ const CAPABILITIES: [&str; 9] = [
     "SYS_CHROOT",
     "KILL",
 ];
-
-/// An engine that stops need not wait for containers: without it the run is over.
-pub(crate) const STOP_SIGNAL: &str = "SIGKILL";
 
 /// What the kernel asks for the disks of nodes through.
 const DISKS: &str = "/dev/fuse";
@@ -320,21 +318,4 @@ pub(super) fn let_mount_disks(engine: &Engine, spec: &mut Value) {
         spec["HostConfig"]["Devices"] = devices;
         spec["HostConfig"]["SecurityOpt"] = json!(["apparmor=unconfined"]);
     }
-}
-
-/// A container that holds a network and does nothing.
-pub(super) fn sandbox(image: &str, tag: &str, network: &str) -> Value {
-    json!({
-        "Image": image,
-        "Entrypoint": [image::PROGRAM, "sandbox"],
-        "Labels": { RUN_LABEL: tag },
-        "StopSignal": STOP_SIGNAL,
-        "HostConfig": { "NetworkMode": network, "CapDrop": ["ALL"], "ReadonlyRootfs": true },
-    })
-}
-
-/// A tag as a part of a container's name.
-pub(super) fn short(tag: &str) -> String {
-    let plain = |one: char| if one.is_ascii_alphanumeric() { one } else { '-' };
-    tag.chars().map(plain).collect()
 }

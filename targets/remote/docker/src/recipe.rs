@@ -2,7 +2,7 @@
 
 use super::engine::{Engine, EngineError};
 use super::image;
-use super::outer::STOP_SIGNAL;
+use super::sandbox::STOP_SIGNAL;
 use super::{Own, Prepared, RUN_LABEL, extend, mount};
 use serde_json::{Value, json};
 use std::path::{Path, PathBuf};

@@ -1,7 +1,7 @@
 //! Short tasks that need some of a controller's privileges, each in a container of its own.
 
 use super::engine::{Engine, EngineError, copy_streams};
-use super::{bridge, image, outer};
+use super::{bridge, image, sandbox};
 use serde_json::{Value, json};
 use targets_linux::{clock, disk, remove_socket_watches};
 
@@ -10,7 +10,7 @@ pub(super) const REMOVE_SOCKET_WATCHES: &str = "remove-socket-watches";
 
 /// A container for a task of [`perform`], which sees the machine's network and processes.
 pub(super) fn spec(image: &str, tag: &str, task: &str, capabilities: &[&str]) -> Value {
-    let mut spec = outer::sandbox(image, tag, "host");
+    let mut spec = sandbox::sandbox(image, tag, "host");
     spec["Entrypoint"] = json!([image::PROGRAM, "attempt", task]);
     spec["HostConfig"]["PidMode"] = "host".into();
     spec["HostConfig"]["CapAdd"] = json!(capabilities);

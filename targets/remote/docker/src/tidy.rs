@@ -1,7 +1,7 @@
 //! Taking away what a run has made, and giving back what it has borrowed.
 
 use super::engine::{Engine, EngineError};
-use super::{CONTROLLER_LABEL, RUN_LABEL, SERVICES_LABEL, compose, image, outer, task};
+use super::{CONTROLLER_LABEL, RUN_LABEL, SERVICES_LABEL, compose, image, sandbox, task};
 use serde_json::{Value, json};
 use targets_core::threads;
 
@@ -79,7 +79,7 @@ fn remove_socket_watches(
     let mut spec = task::spec(&image::ensure(engine)?, tag, &removal, &capabilities);
     spec["HostConfig"]["SecurityOpt"] = json!(["apparmor=unconfined"]);
     spec["HostConfig"]["AutoRemove"] = true.into();
-    let name = format!("tribunal-{}-cleanup", outer::short(tag));
+    let name = format!("tribunal-{}-cleanup", sandbox::short(tag));
     task::run(engine, &name, &spec, "remove the watches of socket files").map(drop)
 }
 

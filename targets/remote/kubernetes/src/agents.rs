@@ -73,7 +73,7 @@ pub fn serve(mode: &str) -> Result<(), String> {
     }
 }
 
-/// A security context with the capabilities of an agent, or one that the `restricted` standard admits.
+/// A security context for a privileged agent, or one that the `restricted` standard admits.
 pub(super) fn security_context(privileged: Option<AgentKind>, user: u64, group: u64) -> Value {
     match privileged {
         Some(kind) => json!({

@@ -4,9 +4,7 @@
 pub(crate) mod fault_text;
 
 use super::node_facts::{Death, Exit, NodeStatus};
-use super::notes::Note;
 use crate::reason::Reason;
-use crate::verdict::AnomalyEvidence;
 
 const CONTACT_LOST: &str = "contact lost: ";
 const KILLED_AGAIN: &str = "others had started it";
@@ -48,20 +46,8 @@ pub fn parse_exit(text: &str) -> Exit {
     }
 }
 
-/// A `reached` note whose value is a text. Changes of a node's status were recorded as places.
-pub(super) fn note_of_place(node: String, place: String) -> Note {
-    match status_of_place(&place) {
-        Some(status) => Note::Status { node, status },
-        None => Note::Reached { node, place },
-    }
-}
-
-/// Whether a place of a user's protocol would be mistaken for such a change.
-pub(super) fn is_reserved_place(place: &str) -> bool {
-    status_of_place(place).is_some()
-}
-
-fn status_of_place(place: &str) -> Option<NodeStatus> {
+/// Changes of a node's status were recorded as places that it had reached.
+pub(super) fn status_of_place(place: &str) -> Option<NodeStatus> {
     match place {
         "ready again" => Some(NodeStatus::ReadyAgain),
         "restarted by its supervisor" => Some(NodeStatus::RestartedBySupervisor),
@@ -96,13 +82,9 @@ pub(super) fn names_failed_restart(text: &str) -> bool {
     text.contains("the restart command has failed")
 }
 
-/// Evidence said only in the text of a transaction that it has further micro-operations.
-pub(crate) fn count_omitted_mops(evidence: &mut AnomalyEvidence) {
-    let count = |text: &str| text.strip_suffix(" more)")?.rsplit_once(" (and ")?.1.parse().ok();
-    let counts = Vec::from_iter(evidence.ops.iter().map(|it| count(&it.text).unwrap_or(0)));
-    if evidence.omitted_mops.is_empty() && counts.iter().any(|count| *count > 0) {
-        evidence.omitted_mops = counts;
-    }
+/// How many further micro-operations a transaction of evidence has, from its text.
+pub(crate) fn omitted_mops(text: &str) -> Option<usize> {
+    text.strip_suffix(" more)")?.rsplit_once(" (and ")?.1.parse().ok()
 }
 
 /// The reason of a warning that was stored without a code.
