@@ -3,11 +3,17 @@
 use super::{assert_none, files};
 use regex::Regex;
 
-/// A search in a value whose name says that it is a message.
-const MATCH_ON_MESSAGE: &str = r"(?x)
+/// A search in a value whose name says that it is a message, or its comparison with a sentence.
+const MATCH_ON_MESSAGE: &str = r#"(?x)
     \b( why | error | message | sentence | reason | how | cause | failure | warning | note | claim
       | (sentence | error\.to_string)\(\) )
-    \s* \. (starts_with | ends_with | contains | strip_prefix | strip_suffix | r?split_once) \(";
+    \s* \. (starts_with | ends_with | contains | strip_prefix | strip_suffix | r?split_once) \(
+    | \b (why | error | message | sentence) (\.as_\w+\(\))? \s [=!]= \s (Some\()?
+      ("\w+\s | ([a-z_]+::)* [A-Z_]{4,}\b)"#;
+
+/// A parameter through which a function could change the result of a check.
+const MUTABLE_RESULT: &str =
+    r"mut \w+: (Box<)?(Judgement|HistoryVerdict)\b|&mut (Judgement|Verdict)\b";
 
 /// These turn the words of other programs, or those that older formats stored, into typed facts.
 const READERS: &[&str] = &[
@@ -25,6 +31,8 @@ const READERS: &[&str] = &[
     "targets/clients/src/drivers/",
     "targets/remote/kubernetes/src/probes.rs",
     "targets/remote/ssh/src/bootstrap.rs",
+    // The replies that the nodes of a bundled system send each other.
+    "targets/systems/src/bundled/sharded_kv/",
 ];
 
 /// Only the module that builds the model of a run decodes its notes.
@@ -67,6 +75,7 @@ fn only_readers_match_on_the_text_of_a_message() {
     let pattern = Regex::new(MATCH_ON_MESSAGE).unwrap();
     assert!(
         pattern.is_match("why\n    .starts_with(VACUOUS)")
+            && pattern.is_match("why == summary::VARYING_EFFECTS")
             && !pattern.is_match("path.starts_with(dir)")
     );
     let files = product_code();
@@ -78,6 +87,18 @@ fn only_readers_match_on_the_text_of_a_message() {
         pattern
             .find_iter(code)
             .map(move |it| format!("{name} has `{}`: pass a typed fact", it.as_str()))
+    });
+    assert_none(&Vec::from_iter(complaints));
+}
+
+#[test]
+fn no_function_takes_a_result_to_change_it() {
+    let pattern = Regex::new(MUTABLE_RESULT).unwrap();
+    assert!(pattern.is_match("fn qualify(mut found: Judgement)"));
+    let files = product_code();
+    let complaints = files.iter().filter_map(|(name, code)| {
+        let parameter = pattern.find(code)?.as_str();
+        Some(format!("{name} has `{parameter}`: make the excuse an input of the check"))
     });
     assert_none(&Vec::from_iter(complaints));
 }

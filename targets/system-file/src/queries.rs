@@ -6,6 +6,7 @@ use super::operator::{Operator, StepError, masked_result};
 use super::pages;
 use super::steps::shown;
 use super::steps::{Step, Timeout};
+use crate::conditions::StepFailure;
 use std::collections::BTreeSet;
 use std::fmt::Display;
 use std::time::Instant;
@@ -13,6 +14,7 @@ use targets_clients::drivers::BODY_BYTES_MAX;
 use targets_core::inspection::{CommandResult, OUTPUT_BYTES_MAX, Query};
 use targets_core::links::NodeId;
 use targets_core::secrets::{mask, mask_quoted};
+use targets_linux::cluster::CommandError;
 
 /// Decoding and masking may shorten an output that has reached its limit.
 const LIMIT_MARGIN_BYTES: usize = 16 << 10;
@@ -133,6 +135,9 @@ impl Operator {
         let (ended, page) = self.run_unmasked(step, (node, node), timeout, cancelled);
         let is_violation =
             ended.as_ref().is_err_and(|why| is_false_condition(step, why, &page.text));
+        if let Err(StepFailure::Command(CommandError::Code(code))) = &ended {
+            result.exit_code = Some(*code);
+        }
         match self.logged(step, node, masked_result(step, node, ended, &page.text)) {
             // A mask may cover a part of the expected text, so the comparison is made without.
             Ok(output)

@@ -22,6 +22,9 @@ pub struct CommandResult {
     pub node: String,
     /// Why it did not succeed, such as `exit code 1`.
     pub error: Option<String>,
+    /// That of a command which has failed.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub exit_code: Option<i64>,
     /// Whether the error means that the condition is false, and not that it could not be tested.
     pub is_violation: bool,
     /// What it printed.

@@ -92,7 +92,7 @@ impl FirstQueries {
 /// Interpreters exit with 1 after a mistake in a script, as a false condition does, but not
 /// silently.
 fn script_failure(result: &CommandResult) -> Option<(String, String)> {
-    let has_failed = result.error.as_deref() == Some("exit code 1");
+    let has_failed = result.exit_code == Some(1);
     (has_failed && !result.output.trim().is_empty() && !names_failed_assertion(&result.output))
         .then(|| (result.command.clone(), result.output.clone()))
 }

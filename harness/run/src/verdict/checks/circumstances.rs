@@ -73,7 +73,7 @@ impl<'a> Circumstances<'a> {
             return exempt(Exemption::NotEnforced { finding });
         }
         if let (Some(objection), Some(shortage)) = (objection, &self.shortage)
-            && objection != shortage.why
+            && !found.has_reason(shortage.reason)
         {
             let why = format!("{}, which may have caused this: {objection}", shortage.why);
             return overruled(Verdict::unknown(shortage.reason, why));
