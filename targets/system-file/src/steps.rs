@@ -191,6 +191,11 @@ impl Step {
         self.all_saves().next().is_some()
     }
 
+    /// Whether it saves a value that none of its own requests follows.
+    pub(super) fn saves_for_other_steps(&self) -> bool {
+        !self.then.last().map_or(&self.saves, |it| &it.saves).is_empty()
+    }
+
     /// The names of `{saved:NAME}` that other steps have to save before it.
     pub(super) fn needed_values(&self) -> Vec<String> {
         let own = Self { then: Vec::new(), ..self.clone() };

@@ -27,11 +27,15 @@ impl SystemFile {
         let known = Vec::from_iter(
             saving().flat_map(|step| step.all_saves().map(|(name, _)| name.clone())),
         );
-        let without_client = Self { client: Default::default(), workload: None, ..self.clone() };
+        let ClusterSteps { verify, assert, teardown, version, .. } = &self.cluster;
+        let later = [verify, teardown, version].into_iter().chain(assert.values()).flatten();
+        let (client, cluster) = Default::default();
+        let rest = Self { client, cluster, workload: None, ..self.clone() };
         let generated =
             self.expanded_workload().map(|it| (it.option(), it.checker, it.model, it.pools));
         let used = [
-            names_used_by(&(without_client, generated)),
+            names_used_by(&(rest, generated, prepare)),
+            saving().chain(later).flat_map(Step::needed_values).collect(),
             self.whole_client().values_needed_from_steps(),
         ]
         .concat();
@@ -124,6 +128,9 @@ mod tests {
         let (key, token) = (step("", "key"), step("{saved:id}", "token"));
         let alternating = json!({"setup": [key, token], "after-start": step("{saved:key}", "id")});
         assert_eq!(error(&alternating, "./kv"), "");
+        let poll = json!({"send": "GET /jobs/{saved:job}"});
+        let audit = json!({"request": "POST /audit", "saves": {"job": "{body}"}, "then": poll});
+        assert_eq!(error(&json!({"setup": step("", "token"), "verify": audit}), "./kv"), "");
         let circular = json!({"setup": [token, key], "after-start": step("{saved:key}", "id")});
         for (cluster, start, expected) in [
             (&circular, "./kv", "wait for each other: `./admin {saved:id}`"),

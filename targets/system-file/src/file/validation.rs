@@ -377,15 +377,18 @@ impl<'a> Validation<'a> {
     }
 }
 
-/// Only the steps that bring a cluster into service are retried and save values.
+/// Only the steps that bring a cluster into service are retried and save values for others.
 fn check_lifecycle_keys(cluster: &ClusterSteps) -> Result<(), ConfigError> {
     let ClusterSteps { prepare, setup, after_start, ready, verify, teardown, version, .. } =
         cluster;
     let others = || {
         [prepare, verify, teardown, version].into_iter().chain(cluster.assert.values()).flatten()
     };
-    if others().any(|step| step.saves_values() || step.retry.is_some()) {
-        return Err("`saves` and `retry` apply only to setup, after-start and ready".into());
+    if others().any(|step| step.saves_for_other_steps() || step.retry.is_some()) {
+        return Err(
+            "`retry`, and `saves` without `then`, apply only to setup, after-start and ready"
+                .into(),
+        );
     }
     let later_setup = setup.iter().skip_while(|step| step.before_ready);
     match later_setup.chain(after_start).chain(ready).chain(others()).any(|it| it.before_ready) {
