@@ -60,7 +60,17 @@ fn secrets_in_text(name: &str, text: &str) -> Vec<String> {
     let in_pairs = pairs.flat_map(|(name, value)| {
         secrets_in_field(name, &percent_decode_str(value).decode_utf8_lossy())
     });
-    in_pairs.chain(secrets_in_field(name, text)).collect()
+    in_pairs.chain(secrets_in_field(name, text)).chain(secrets_beside_placeholders(text)).collect()
+}
+
+/// A word that only introduces a placeholder, as in `transfer-{value}`, is none.
+fn secrets_beside_placeholders(template: &str) -> Vec<String> {
+    let literal = crate::template::fill(template, &[], &|_, _| Some(" ".to_owned()));
+    let literal =
+        literal.ok().filter(|it| it != template && !it.contains("://")).unwrap_or_default();
+    let words =
+        literal.split([' ', '&', ';']).map(|it| it.trim_matches(['-', '_', ':', '.', '/', '=']));
+    words.flat_map(|word| secrets_in_field("", word)).collect()
 }
 
 #[cfg(test)]
@@ -77,13 +87,22 @@ mod tests {
                       "body": r#"{"for": "http://shop", "password": "insidebody"}"#},
             "sigv4": {"access-key": "ann", "secret-key": "signingkey", "region": "us-east-1"},
             "read": {"send": "GET /{key}?token=in-query-1", "headers": {"X-A": "of-a-read"}},
+            "write": {"send": "PUT /{key}",
+                      "headers": {"X-B": "of-a-write:{name}", "X-Key": "transfer-{value}"}},
         }))
         .unwrap();
         let mut found = client.literal_secrets();
         found.sort();
         found.dedup();
-        let expected =
-            ["b=in%2Dcookie", "in-cookie", "in-query-1", "insidebody", "of-a-read", "signingkey"];
+        let expected = [
+            "b=in%2Dcookie",
+            "in-cookie",
+            "in-query-1",
+            "insidebody",
+            "of-a-read",
+            "of-a-write",
+            "signingkey",
+        ];
         assert_eq!(found, expected);
     }
 }
