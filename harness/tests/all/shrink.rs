@@ -72,7 +72,7 @@ fn steps_are_shrunk_like_the_faults_of_a_plan() {
             let words = format!("run raft --on sim --time 10s --seed {seed} --bug {bug} {flag}");
             tribunal(folder.path(), &Vec::from_iter(words.split(' ').chain([faults]))).0 == 1
         };
-        assert!((1..20).any(fails), "{bug}");
+        assert!((1..100).any(fails), "{bug}");
         let (_, text) = tribunal(folder.path(), &["shrink", "latest", "--runs", "400"]);
         let (_, steps) = tribunal(folder.path(), &["scenario", "latest"]);
         let words = steps.lines().filter(|it| !it.starts_with('#')).flat_map(str::split_whitespace);

@@ -20,11 +20,11 @@ pub(super) struct Refusals {
 }
 
 impl Refusals {
-    /// Simulated seeds keep their histories, and clients that hold something keep their node.
+    /// Clients that hold something keep their node.
     pub(super) fn of(case: &TestCase) -> Self {
         let must_stay = case.workload.has_sessions && !case.compares_views();
         let clients = case.spec.clients;
-        let movable = if case.is_simulated() || must_stay || case.client_nodes() < 2 {
+        let movable = if must_stay || case.client_nodes() < 2 {
             0..0
         } else if may_rely_on_sessions(case.claim) && !case.compares_views() {
             // One thread finds the node that serves. The sessions of the others span the outage.

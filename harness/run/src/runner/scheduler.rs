@@ -129,10 +129,9 @@ struct FirstTurns {
 }
 
 impl FirstTurns {
-    /// Simulated seeds keep their histories, and clients with a session keep their node.
+    /// Clients with a session keep their node.
     fn of(case: &TestCase) -> Self {
-        let is_free = !case.is_simulated()
-            && case.checks().enforces(checkers::audit::CHECKER)
+        let is_free = case.checks().enforces(checkers::audit::CHECKER)
             && ["mixed", "random"].contains(&case.spec.ask.as_str())
             && !crate::verdict::run_checks::may_rely_on_sessions(case.claim)
             && !case.workload.has_sessions;
@@ -176,19 +175,21 @@ impl Scheduler {
         // Listed calls are sent in batches, and nothing else may change the data.
         let script =
             if case.has_listed_calls() { Some(&[][..]) } else { case.operations.as_deref() };
+        // A script meets the same refusals as its run, and so has the same processes.
+        let (refusals, routing) = (Refusals::of(case), MemberRouting::of(case));
         let Some(operations) = script else {
             let (rotation, first_turns) = (FinalRotation::of(case), FirstTurns::of(case));
             return Ok(Self {
                 rotation,
                 first_turns,
-                refusals: Refusals::of(case),
-                routing: MemberRouting::of(case),
+                refusals,
+                routing,
                 ..Self::new(case.phases()?, case.choice()?, clients)
             });
         };
         let script = Script::new(operations, case.workload.functions, clients, nodes);
         let script = script.map_err(|error| Failure::Usage(error.to_string()))?;
-        Ok(Self { routing: MemberRouting::of(case), ..Self::scripted(script, clients) })
+        Ok(Self { refusals, routing, ..Self::scripted(script, clients) })
     }
 
     /// Every thread idle, at the start of the main phase of a workload.
@@ -351,11 +352,13 @@ impl Scheduler {
         }
         if let Some(round) = &mut self.round {
             round.complete(now_ns, thread, op, outcome);
-        } else if let Source::Generated { phases, choice } = &mut self.source {
+            return process;
+        }
+        if self.refusals.needs_new_process(thread, op, outcome) {
+            self.processes[thread as usize] += self.threads.len() as u32;
+        }
+        if let Source::Generated { phases, choice } = &mut self.source {
             choice.completed(thread);
-            if self.refusals.needs_new_process(thread, op, outcome) {
-                self.processes[thread as usize] += self.threads.len() as u32;
-            }
             let context = Context { now_ns, free: &self.free, threads: &self.threads };
             phases.update(&context, &Update::Completed { thread, op, outcome });
         }
