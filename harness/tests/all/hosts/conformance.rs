@@ -206,14 +206,16 @@ fn a_relay_on_another_machine_makes_the_run_unknown_and_a_shared_service_does_no
 
 #[test]
 fn a_proxy_is_found_on_the_controller_on_the_nodes_hosts_and_behind_another() {
-    let [first, second, _] = HOSTS;
+    let [first, second, third] = HOSTS;
     let on_controller = [(CONTROLLER, "proxy 10.98.0.3")];
     let sidecars = [(first, "proxy 10.98.0.3:7000 7000"), (second, "proxy 127.0.0.1 7000")];
+    let on_third_host = [(third, "proxy 10.98.0.3 7000")];
     let chain = [(BRIDGE, "proxy 10.98.0.1"), (CONTROLLER, "proxy 10.98.0.3")];
     let collector = [(CONTROLLER, "collector 10.98.0.3")];
     for (outsiders, called, path) in [
         (&on_controller[..], "10.98.0.1", Some("10.98.0.1")),
-        (&sidecars, "127.0.0.1:7000", Some("127.0.0.1")),
+        (&sidecars, "127.0.0.1:7000", Some("10.98.0.3 and 127.0.0.1")),
+        (&on_third_host, "10.98.0.4:7000", Some("10.98.0.4")),
         (&chain, "10.98.0.9", Some("10.98.0.9 and 10.98.0.1")),
         (&collector, "10.98.0.1", None),
     ] {

@@ -9,6 +9,8 @@ use std::ops::RangeInclusive;
 
 /// Beyond so many requests, the oldest are forgotten.
 const EXCHANGES_MAX: usize = 1 << 16;
+/// The same for each call from a peer, so that replication does not crowd out everything else.
+const EXCHANGES_OF_PEER_MAX: usize = 256;
 
 const FIN: u8 = 0x01;
 const SYN: u8 = 0x02;
@@ -59,9 +61,8 @@ impl Scope {
         let is_of_peer = self.peers.contains(&other_end);
         match &self.shared_host {
             None => !is_local && !is_of_peer,
-            Some(host) if is_incoming => {
-                host.own_ports.contains(&to.port()) && (is_local || !is_of_peer)
-            }
+            // The host of a peer may have a proxy too.
+            Some(host) if is_incoming => host.own_ports.contains(&to.port()),
             Some(host) => {
                 !(is_local || is_of_peer) || !host.ports_of_all_nodes.contains(&to.port())
             }
@@ -119,7 +120,16 @@ impl CallLog {
     }
 
     fn add(&mut self, key: CallKey, exchange: Exchange) {
-        self.calls.entry(key).or_default().push_back(exchange);
+        let (flow, is_incoming) = key;
+        let exchanges = self.calls.entry(key).or_default();
+        exchanges.push_back(exchange);
+        if exchanges.len() > EXCHANGES_OF_PEER_MAX
+            && is_incoming
+            && self.scope.peers.contains(&flow.from.ip())
+        {
+            exchanges.pop_front();
+            return;
+        }
         self.order.push_back(key);
         if self.order.len() > EXCHANGES_MAX
             && let Some(oldest) = self.order.pop_front()

@@ -65,22 +65,20 @@ impl Parties<'_> {
     /// crosses both directions of a link.
     pub fn crossings(&self, matrix: &LinkMatrix) -> Vec<Crossing> {
         let by_party = same_party::Search::new(self);
-        let by_data = same_data::Search::new(self);
+        let by_data = same_data::Search::new(self, matrix);
         let mut crossings = Vec::new();
         for callee in self.members {
-            let cuts = |caller: Endpoint| {
-                let directions = [(caller, callee.endpoint), (callee.endpoint, caller)];
-                directions.into_iter().filter(|it| it.0 != it.1 && matrix.link(it.0, it.1).drop)
-            };
             let mut routes = by_party.routes_to(callee);
-            routes.extend(by_data.routes_to(callee, |caller| cuts(caller).next().is_some()));
+            routes.extend(by_data.routes_to(callee));
             for Route { caller, through } in routes {
-                crossings.extend(cuts(caller).map(|(from, to)| Crossing {
-                    from,
-                    to,
-                    path: format!("a relay through {}", through.join(" and ")),
-                    relay: through.last().cloned(),
-                }));
+                crossings.extend(cuts_between(matrix, caller, callee.endpoint).map(
+                    |(from, to)| Crossing {
+                        from,
+                        to,
+                        path: format!("a relay through {}", through.join(" and ")),
+                        relay: through.last().cloned(),
+                    },
+                ));
             }
         }
         crossings
@@ -101,6 +99,16 @@ impl Parties<'_> {
     fn goes_to_published_port(&self, call: &Call) -> bool {
         self.members.iter().any(|it| it.published.contains(&(call.flow.protocol, call.flow.to)))
     }
+}
+
+/// The directions between two members that are cut.
+fn cuts_between(
+    matrix: &LinkMatrix,
+    one: Endpoint,
+    other: Endpoint,
+) -> impl Iterator<Item = (Endpoint, Endpoint)> {
+    let directions = [(one, other), (other, one)].into_iter();
+    directions.filter(|(from, to)| from != to && matrix.link(*from, *to).drop)
 }
 
 /// Whether a relay could matter: some link between two nodes is cut.

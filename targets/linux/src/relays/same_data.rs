@@ -3,10 +3,10 @@
 //! nodes' own hosts.
 
 use super::exchange::{Exchange, MATCHES_MIN};
-use super::{Call, Member, Parties, Route};
+use super::{Call, Member, Parties, Route, cuts_between};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, SocketAddr};
-use targets_core::links::Endpoint;
+use targets_core::links::{Endpoint, LinkMatrix};
 
 /// The part of a request by which it is recognized.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -39,11 +39,12 @@ struct Tally {
 
 pub(super) struct Search<'a> {
     parties: &'a Parties<'a>,
+    matrix: &'a LinkMatrix,
     sent: BTreeMap<Fingerprint, Sent<'a>>,
 }
 
 impl<'a> Search<'a> {
-    pub(super) fn new(parties: &'a Parties<'a>) -> Self {
+    pub(super) fn new(parties: &'a Parties<'a>, matrix: &'a LinkMatrix) -> Self {
         let mut sent = BTreeMap::<_, Sent<'_>>::new();
         for member in parties.members {
             for call in member.calls.iter().filter(|it| !it.is_incoming) {
@@ -57,16 +58,12 @@ impl<'a> Search<'a> {
             }
         }
         sent.values_mut().for_each(|it| it.requests.sort_by_key(|it| it.0.sent_ns));
-        Self { parties, sent }
+        Self { parties, matrix, sent }
     }
 
-    pub(super) fn routes_to(
-        &self,
-        callee: &Member,
-        is_cut: impl Fn(Endpoint) -> bool,
-    ) -> Vec<Route> {
+    pub(super) fn routes_to(&self, callee: &Member) -> Vec<Route> {
         let mut matches = BTreeMap::<_, [usize; 2]>::new();
-        for ((sender, fingerprint), tally) in self.tally_requests(callee, is_cut) {
+        for ((sender, fingerprint), tally) in self.tally_requests(callee) {
             // A client may happen to send what a node sends, but not most of the time.
             if tally.awaited * 2 <= tally.requests {
                 continue;
@@ -89,18 +86,16 @@ impl<'a> Search<'a> {
         matches.into_keys().map(route).collect()
     }
 
-    fn tally_requests(
-        &self,
-        callee: &Member,
-        is_cut: impl Fn(Endpoint) -> bool,
-    ) -> BTreeMap<(IpAddr, Fingerprint), Tally> {
+    fn tally_requests(&self, callee: &Member) -> BTreeMap<(IpAddr, Fingerprint), Tally> {
         let mut tallies = BTreeMap::<_, Tally>::new();
         for call in callee.calls.iter().filter(|it| it.is_incoming) {
             let sender = call.flow.from.ip();
-            let member = self.parties.member_at(sender);
-            if member.is_some_and(|it| ![callee.endpoint, Endpoint::Clients].contains(&it)) {
-                continue;
-            }
+            // A node that the caller can reach may pass on whatever it likes.
+            let on_the_way = self.parties.member_at(sender).filter(|it| *it != Endpoint::Clients);
+            let is_cut = |caller| {
+                let mut ends = on_the_way.into_iter().chain([callee.endpoint]);
+                ends.all(|end| cuts_between(self.matrix, caller, end).next().is_some())
+            };
             for exchange in &call.exchanges {
                 for fingerprint in fingerprints(exchange) {
                     let Some(sent) = self.sent.get(&fingerprint) else { continue };
