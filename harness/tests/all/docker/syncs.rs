@@ -1,7 +1,7 @@
 //! `syncfs` reaches the disks of containers, or the run says that it does not.
 
 use super::own::Image;
-use super::{require_compose, require_docker};
+use super::{docker, require_compose, require_docker};
 use crate::support::machine::{require_fuse, require_python};
 use crate::whole_disk_sync::{LIMIT, POWER_OFF, run};
 
@@ -37,7 +37,14 @@ fn syncfs_is_intercepted_unless_that_could_break_the_image() {
     let (code, text) = run(directory, system, POWER_OFF);
     assert_eq!(code, 0, "{text}");
 
+    // Root gains nothing from `sudo`, but the filter would take the capabilities of a file.
     std::fs::write(directory.join("sudo"), "").unwrap();
+    let (code, text) = run(directory, system, POWER_OFF);
+    assert_eq!(code, 0, "{text}");
+    let grant = "import os, struct; open('/app/bind', 'w').close(); \
+                 os.setxattr('/app/bind', 'security.capability', struct.pack('<5I', 2 << 24, 1 << 10, 0, 0, 0))";
+    let volume = format!("--volume={}:/app", directory.display());
+    docker(&["run", "--rm", &volume, name, python, "-c", grant]).expect("root may grant them");
     let (code, text) = run(directory, system, POWER_OFF);
     assert!(code == 1 && text.contains(LIMIT), "{text}");
 }
